@@ -52,42 +52,57 @@ Result<std::string> unhex(std::string_view text) {
   return out;
 }
 
+// Files that users copy pass through these two, so the loops over whole groups have no other work.
 std::string base64(ByteView bytes) {
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (size_t i = 0; i < bytes.size(); i += 3) {
-    const size_t left = bytes.size() - i;
-    uint32_t word = std::to_integer<uint32_t>(bytes[i]) << 16;
-    if (left > 1) word |= std::to_integer<uint32_t>(bytes[i + 1]) << 8;
-    if (left > 2) word |= std::to_integer<uint32_t>(bytes[i + 2]);
-    out.push_back(kBase64[word >> 18]);
-    out.push_back(kBase64[word >> 12 & 63]);
-    out.push_back(left > 1 ? kBase64[word >> 6 & 63] : '=');
-    out.push_back(left > 2 ? kBase64[word & 63] : '=');
-  }
+  const auto encode_group = [](const std::byte* from, char* to) {
+    const uint32_t word = std::to_integer<uint32_t>(from[0]) << 16 | std::to_integer<uint32_t>(from[1]) << 8 |
+                          std::to_integer<uint32_t>(from[2]);
+    to[0] = kBase64[word >> 18];
+    to[1] = kBase64[word >> 12 & 63];
+    to[2] = kBase64[word >> 6 & 63];
+    to[3] = kBase64[word & 63];
+  };
+
+  std::string out((bytes.size() + 2) / 3 * 4, '=');
+  char* to = out.data();
+  for (; bytes.size() >= 3; bytes = bytes.subspan(3), to += 4) encode_group(bytes.data(), to);
+  if (bytes.empty()) return out;
+
+  std::byte last[3] = {};
+  std::ranges::copy(bytes, last);
+  encode_group(last, to);
+  std::fill(to + bytes.size() + 1, to + 4, '=');
   return out;
 }
 
 Result<std::string> unbase64(std::string_view text) {
   if (text.size() % 4 != 0) return Error(Code::kInvalid, "base64 text whose length is not a multiple of 4");
-  std::string out;
-  out.reserve(text.size() / 4 * 3);
-  for (size_t i = 0; i < text.size(); i += 4) {
-    const bool last = i + 4 == text.size();
-    int padding = 0;
-    if (last && text[i + 3] == '=') padding = text[i + 2] == '=' ? 2 : 1;
-    uint32_t word = 0;
-    for (int k = 0; k < 4 - padding; ++k) {
-      const int value = kBase64Values[static_cast<unsigned char>(text[i + k])];
-      if (value < 0) return Error(Code::kInvalid, "not a base64 character at offset " + std::to_string(i + k));
-      word |= static_cast<uint32_t>(value) << (18 - 6 * k);
-    }
-    const uint32_t unused = padding == 2 ? 0xffff : padding == 1 ? 0xff : 0;
-    if (word & unused) return Error(Code::kInvalid, "base64 text with stray bits at its end");
-    out.push_back(static_cast<char>(word >> 16));
-    if (padding < 2) out.push_back(static_cast<char>(word >> 8));
-    if (padding < 1) out.push_back(static_cast<char>(word));
-  }
+  if (text.empty()) return std::string();
+
+  // A character that is not base64 has the value -1, which sets the high bits.
+  const auto value_of = [](char c) { return static_cast<uint32_t>(kBase64Values[static_cast<unsigned char>(c)]); };
+  const auto decode_group = [&](const char* from, char* to) {
+    const uint32_t word = value_of(from[0]) << 18 | value_of(from[1]) << 12 | value_of(from[2]) << 6 | value_of(from[3]);
+    to[0] = static_cast<char>(word >> 16);
+    to[1] = static_cast<char>(word >> 8);
+    to[2] = static_cast<char>(word);
+    return word;
+  };
+
+  std::string out(text.size() / 4 * 3, '\0');
+  char* to = out.data();
+  uint32_t all_words = 0;
+  for (size_t at = 0; at + 4 < text.size(); at += 4, to += 3) all_words |= decode_group(text.data() + at, to);
+
+  const size_t padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
+  char last[4] = {'A', 'A', 'A', 'A'};
+  text.copy(last, 4 - padding, text.size() - 4);
+  const uint32_t last_word = decode_group(last, to);
+  if ((all_words | last_word) >> 24 != 0)
+    return Error(Code::kInvalid, "not a base64 character at offset " + std::to_string(text.find_first_not_of(kBase64)));
+  if (last_word % (1U << 8 * padding) != 0) return Error(Code::kInvalid, "base64 text with stray bits at its end");
+
+  out.resize(out.size() - padding);
   return out;
 }
 

@@ -26,6 +26,11 @@ TEST(Bytes, HexAndBase64RoundTripAndRefuse) {
   }
   EXPECT_EQ(base64(as_bytes("foob")), "Zm9vYg==");
   for (const char* bad : {"A", "A===", "Zm9vYh==", "Zm9=YQ==", "Zm9v!g=="}) EXPECT_FALSE(unbase64(bad).ok()) << bad;
+  EXPECT_EQ(base64(as_bytes("fooba")), "Zm9vYmE=");
+  for (size_t at = 0; at < 11; ++at) {
+    const std::string bad = std::string("Zm9vYmFyYmE=").replace(at, 1, "\xff");
+    EXPECT_EQ(unbase64(bad).error().message(), "not a base64 character at offset " + std::to_string(at));
+  }
   EXPECT_FALSE(unhex("0").ok());
   EXPECT_FALSE(unhex("0g").ok());
 }
