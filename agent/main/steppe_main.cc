@@ -28,6 +28,7 @@
 #include "agent/os/netboot/ask_command.h"
 #include "agent/services/proxy/sidecar_command.h"
 #include "init/io/epoll_loop.h"
+#include "init/io/free_memory.h"
 #include "init/io/posix_net.h"
 #include "init/io/scope.h"
 #include "init/sys/bulk/pacer.h"
@@ -67,6 +68,7 @@ steppe::io::Task<void> run_cli(steppe::cli::Context& context, std::string progra
 }
 
 int run_command_line(std::string program, std::vector<std::string> words, const Environment& environment) {
+  steppe::io::keep_freed_buffers();
   auto loop = steppe::io::EpollLoop::create(1);
   if (!loop.ok()) {
     std::fprintf(stderr, "%s: %s\n", program.c_str(), loop.error().message().c_str());

@@ -10,6 +10,7 @@
 
 #include "agent/lib/pace/pace.h"
 #include "init/base/assert.h"
+#include "init/io/free_memory.h"
 
 namespace steppe::rpc {
 namespace {
@@ -289,6 +290,7 @@ class Session::Core::Handle final : public Channel {
       STEPPE_CO_TRY_VOID(co_await wait(it_->receiver, deadline));
     }
     std::string message = it_->inbox.take();
+    if (message.size() >= io::kLargeBufferBytes) io::keep_freed_buffers();
     if (!it_->over) core_.taken(*it_, kLengthSize + message.size());
     co_return std::optional<std::string>(std::move(message));
   }
@@ -304,6 +306,7 @@ class Session::Core::Handle final : public Channel {
       STEPPE_CO_TRY_VOID(co_await wait(it_->sender, deadline));
     }
     if (it_->error) co_return *it_->error;
+    if (message.size() >= io::kLargeBufferBytes) io::keep_freed_buffers();
     core_.queue(*it_, std::move(message));
     co_return Result<>();
   }

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <ctime>
+#include <mutex>
+#include <utility>
 
 namespace steppe::io {
 namespace {
@@ -15,6 +17,18 @@ constexpr Duration kQuietLoad = std::chrono::milliseconds(500), kWorkBeforeTrim 
 constexpr int kWorkPerTrim = 100;
 constexpr Duration kLeastWorkBeforeTrim = std::chrono::milliseconds(50);
 constexpr int kKeptAtTop = 256 << 10, kSmallestMapped = 1 << 20;
+constexpr int kKeptDuringTransfers = 16 << 20;
+
+// The limits belong to the process, as its heap does.
+void set_heap_limits(int kept_at_top, int smallest_mapped) {
+  static std::mutex mutex;
+  static int present = 0;
+  const std::lock_guard lock(mutex);
+  if (std::exchange(present, kept_at_top) == kept_at_top) return;
+
+  ::mallopt(M_TRIM_THRESHOLD, kept_at_top);
+  ::mallopt(M_MMAP_THRESHOLD, smallest_mapped);
+}
 
 Duration processor_time() {
   timespec used{};
@@ -24,10 +38,11 @@ Duration processor_time() {
 
 }  // namespace
 
+void keep_freed_buffers() { set_heap_limits(kKeptDuringTransfers, kKeptDuringTransfers); }
+
 Task<void> return_free_memory(Loop& loop, std::stop_token stop) {
   // malloc_trim() skips the tops of other threads' heaps, and left alone the threshold for those grows to 64 MiB.
-  ::mallopt(M_TRIM_THRESHOLD, kKeptAtTop);
-  ::mallopt(M_MMAP_THRESHOLD, kSmallestMapped);
+  set_heap_limits(kKeptAtTop, kSmallestMapped);
   // Fast bins put off merging freed blocks until those have left the cache: a tenth of a busy server's time.
   ::mallopt(M_MXFAST, 0);
 
@@ -40,7 +55,9 @@ Task<void> return_free_memory(Loop& loop, std::stop_token stop) {
 
     const Duration now = processor_time();
     busiest = std::max(busiest, now - before);
-    if (now - before > std::max(kQuietLoad, busiest / 4) || now < next_trim) continue;
+    if (now - before > std::max(kQuietLoad, busiest / 4)) continue;
+    set_heap_limits(kKeptAtTop, kSmallestMapped);
+    if (now < next_trim) continue;
     busiest = {};
 
     co_await run_blocking(loop, [] { return ::malloc_trim(0); });

@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "init/io/epoll_loop.h"
+#include "init/io/free_memory.h"
 #include "init/sys/bulk/write_window.h"
 #include "init/sys/kernel/beneath.h"
 
@@ -88,6 +89,7 @@ Result<> write_out(const kernel::Fd& file, std::string_view name, uint64_t offse
 }
 
 Result<> write(const kernel::Fd& file, std::string_view name, ByteView data) {
+  if (data.size() >= io::kLargeBufferBytes) io::keep_freed_buffers();
   STEPPE_TRY_VOID(kernel::write_all(file, name, data));
   const uint64_t end = position_of(file);
   const uint64_t first = start_of_step(end - std::min<uint64_t>(end, data.size()));
