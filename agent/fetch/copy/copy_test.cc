@@ -69,6 +69,13 @@ TEST_F(Copy, KeepsNamesAndContentsOfAnyLength) {
   EXPECT_EQ(fs::read_symlink(at("b/link")), fs::read_symlink(at("a/link")));
 }
 
+TEST_F(Copy, SmallFilesShareAPiece) {
+  for (int number = 0; number < 10; ++number) write("a/" + std::to_string(number), "text");
+
+  Packer packer(find_source(at("a")).value(), [](const std::string&) {});
+  EXPECT_GE(packer.next().value().size(), 10 * 1024U);
+}
+
 TEST_F(Copy, WritesThroughNoLinkAndReplacesNoDirectory) {
   write("a/sub/file", "new");
   write("outside/file", "old");

@@ -8,7 +8,7 @@
 namespace steppe::copy {
 namespace {
 
-constexpr size_t kPiece = 32 << 10;
+constexpr size_t kPiece = 64 << 10;
 constexpr size_t kMostInDirectory = 100'000;
 
 }  // namespace
@@ -35,8 +35,8 @@ Result<std::string> Packer::begin_entry(const std::string& path) {
   return tar_header(header);
 }
 
-Result<std::string> Packer::read_content() {
-  STEPPE_TRY(std::string piece, kernel::read_range(file_, offset_, std::min<uint64_t>(kPiece, size_ - offset_)));
+Result<std::string> Packer::read_content(size_t most) {
+  STEPPE_TRY(std::string piece, kernel::read_range(file_, offset_, std::min<uint64_t>(most, size_ - offset_)));
   if (piece.empty()) return {Code::kIo, file_name_ + " became shorter while it was copied"};
 
   offset_ += piece.size();
@@ -44,14 +44,16 @@ Result<std::string> Packer::read_content() {
   return piece;
 }
 
+// Each piece becomes a message, so small files share one.
 Result<std::string> Packer::next() {
-  if (offset_ < size_) return read_content();
-
-  while (walk_.waiting() > 0) {
-    STEPPE_TRY(std::string header, begin_entry(walk_.next()));
-    if (!header.empty()) return header;
+  std::string piece;
+  while (piece.size() < kPiece && (offset_ < size_ || walk_.waiting() > 0)) {
+    STEPPE_TRY(std::string part, offset_ < size_ ? read_content(kPiece - piece.size()) : begin_entry(walk_.next()));
+    if (piece.empty()) piece = std::move(part);
+    else piece += part;
   }
-  return std::exchange(ended_, true) ? std::string() : tar_end();
+  if (piece.empty() && !std::exchange(ended_, true)) return tar_end();
+  return piece;
 }
 
 }  // namespace steppe::copy

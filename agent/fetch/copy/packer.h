@@ -18,12 +18,12 @@ class Packer {
   Packer(Place source, std::function<void(const std::string&)> warn)
       : source_(std::move(source)), warn_(std::move(warn)) {}
 
-  // At most about 32 KiB; empty at the end.
+  // At most about 64 KiB; empty at the end.
   Result<std::string> next();
 
  private:
   Result<std::string> begin_entry(const std::string& path);
-  Result<std::string> read_content();
+  Result<std::string> read_content(size_t most);
 
   Place source_;
   std::function<void(const std::string&)> warn_;
