@@ -125,6 +125,18 @@ TEST(VolumeArchive, AnyRangeIsAPartOfTheWholeUntilAFileChanges) {
   EXPECT_NE(TreeArchive::scan(source.path())->version(), archive.version());
 }
 
+TEST(VolumeArchive, AnImportMakesUnlistedDirectoriesAndTakesTheLastOfOneName) {
+  const auto file = [](const char* name, const std::string& text) {
+    return copy::tar_header({.name = name, .size = text.size(), .mode = 0644, .uid = ::geteuid(), .gid = ::getegid()}) +
+           text + copy::tar_padding(text.size());
+  };
+
+  const ScratchDirectory target;
+  const Result<> replaced = replace_with(target, file("a/b/c", "the first") + file("a/b/c", "last") + copy::tar_end());
+  ASSERT_TRUE(replaced.ok()) << replaced.error().message();
+  EXPECT_EQ(target.read("a/b/c"), "last");
+}
+
 TEST(VolumeArchive, ACutArchiveLeavesTheOldFiles) {
   const ScratchDirectory source, target;
   source.append("a", std::string(700, 'a'));

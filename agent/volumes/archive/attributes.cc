@@ -52,8 +52,18 @@ Result<std::map<std::string, std::string>> read_extended(const kernel::Fd& file,
   return out;
 }
 
-Result<> write_mode_and_extended(const kernel::Beneath& tree, const std::string& path, const Attributes& attributes) {
-  STEPPE_TRY(const kernel::Fd file, tree.open(path, O_RDONLY | O_NONBLOCK));
+std::array<timespec, 2> times_of(const kernel::FileInfo& info) {
+  const int64_t modified_ns = std::max<int64_t>(0, info.modified_ns);
+  return {{{0, UTIME_OMIT}, {modified_ns / std::nano::den, modified_ns % std::nano::den}}};
+}
+
+// The owner comes first, because changing it clears set-id bits and capabilities.
+Result<> write_to_file(const kernel::Fd& file, const std::string& path, const kernel::FileInfo& before,
+                       const Attributes& attributes) {
+  const kernel::FileInfo& info = attributes.info;
+  if ((info.uid != before.uid || info.gid != before.gid) && ::fchown(file.get(), info.uid, info.gid) != 0)
+    return Error::from_errno(errno, "set the owner of " + path);
+
   STEPPE_TRY(const auto present, read_extended(file, path));  // such as an inherited ACL
   for (const auto& [name, value] : present) {
     if (name != kNfs4Acl && ::fremovexattr(file.get(), name.c_str()) != 0)
@@ -64,7 +74,8 @@ Result<> write_mode_and_extended(const kernel::Beneath& tree, const std::string&
     if (travels(name) && ::fsetxattr(file.get(), name.c_str(), value.data(), value.size(), 0) != 0)
       return Error::from_errno(errno, std::format("set the attribute {} of {}", name, path));
   }
-  if (::fchmod(file.get(), attributes.info.mode) != 0) return Error::from_errno(errno, "set the mode of " + path);
+  if (::fchmod(file.get(), info.mode) != 0) return Error::from_errno(errno, "set the mode of " + path);
+  if (::futimens(file.get(), times_of(info).data()) != 0) return Error::from_errno(errno, "set the time of " + path);
   return {};
 }
 
@@ -82,32 +93,69 @@ Result<EntryPlace> EntryPlace::of(const kernel::Beneath& tree, const std::string
   return EntryPlace{std::move(directory), path.substr(slash + 1)};
 }
 
-}  // namespace
-
-Result<Attributes> read_attributes(const kernel::Beneath& tree, const std::string& path) {
-  Attributes out;
-  STEPPE_TRY(out.info, tree.stat(path));
-  if (out.info.type != kernel::FileType::kFile && out.info.type != kernel::FileType::kDirectory) return out;
-
-  STEPPE_TRY(const kernel::Fd file, tree.open(path, O_RDONLY | O_NONBLOCK));
-  STEPPE_TRY(out.extended, read_extended(file, path));
-  return out;
-}
-
-// The owner comes first, because changing it clears set-id bits and capabilities.
-Result<> write_attributes(const kernel::Beneath& tree, const std::string& path, const Attributes& attributes) {
-  const kernel::FileInfo& info = attributes.info;
+Result<> write_to_link(const kernel::Beneath& tree, const std::string& path, const kernel::FileInfo& info) {
   STEPPE_TRY(const EntryPlace place, EntryPlace::of(tree, path));
   if (::fchownat(place.directory.get(), place.name.c_str(), info.uid, info.gid, AT_SYMLINK_NOFOLLOW) != 0)
     return Error::from_errno(errno, "set the owner of " + path);
-
-  if (info.type != kernel::FileType::kSymlink) STEPPE_TRY_VOID(write_mode_and_extended(tree, path, attributes));
-
-  const int64_t modified_ns = std::max<int64_t>(0, info.modified_ns);
-  const timespec times[] = {{0, UTIME_OMIT}, {modified_ns / std::nano::den, modified_ns % std::nano::den}};
-  if (::utimensat(place.directory.get(), place.name.c_str(), times, AT_SYMLINK_NOFOLLOW) != 0)
+  if (::utimensat(place.directory.get(), place.name.c_str(), times_of(info).data(), AT_SYMLINK_NOFOLLOW) != 0)
     return Error::from_errno(errno, "set the time of " + path);
   return {};
+}
+
+}  // namespace
+
+bool same_attributes(const Attributes& a, const Attributes& b) {
+  if (a.info.uid != b.info.uid || a.info.gid != b.info.gid || a.info.modified_ns != b.info.modified_ns) return false;
+  return a.info.type == kernel::FileType::kSymlink || (a.info.mode == b.info.mode && a.extended == b.extended);
+}
+
+Result<FileAttributes> FileAttributes::open(const kernel::Beneath& tree, const std::string& path) {
+  FileAttributes out(tree, path);
+  STEPPE_TRY_VOID(out.read());
+  const kernel::FileType type = out.present_.info.type;
+  if (type != kernel::FileType::kFile && type != kernel::FileType::kDirectory) return out;
+
+  STEPPE_TRY(out.file_, tree.open(path, O_RDONLY | O_NONBLOCK));
+  STEPPE_TRY(out.present_.extended, read_extended(out.file_, path));
+  return out;
+}
+
+Result<FileAttributes> FileAttributes::of(const kernel::Beneath& tree, const std::string& path, kernel::Fd file) {
+  FileAttributes out(tree, path);
+  out.file_ = std::move(file);
+  STEPPE_TRY_VOID(out.read());
+  return out;
+}
+
+Result<> FileAttributes::read() {
+  STEPPE_TRY(present_.info, file_ ? kernel::stat_fd(file_, path_) : tree_.stat(path_));
+  if (!file_) return {};
+  STEPPE_TRY(present_.extended, read_extended(file_, path_));
+  return {};
+}
+
+Result<> FileAttributes::set(const Attributes& wanted) {
+  if (same_attributes(present_, wanted)) return {};
+
+  if (file_) {
+    STEPPE_TRY_VOID(write_to_file(file_, path_, present_.info, wanted));
+  } else if (present_.info.type == kernel::FileType::kSymlink) {
+    STEPPE_TRY_VOID(write_to_link(tree_, path_, wanted.info));
+  } else {
+    STEPPE_TRY(const kernel::Fd fifo, tree_.open(path_, O_RDONLY | O_NONBLOCK));
+    STEPPE_TRY_VOID(write_to_file(fifo, path_, present_.info, wanted));
+  }
+  return read();
+}
+
+Result<Attributes> read_attributes(const kernel::Beneath& tree, const std::string& path) {
+  STEPPE_TRY(const FileAttributes file, FileAttributes::open(tree, path));
+  return file.get();
+}
+
+Result<> write_attributes(const kernel::Beneath& tree, const std::string& path, const Attributes& attributes) {
+  STEPPE_TRY(FileAttributes file, FileAttributes::open(tree, path));
+  return file.set(attributes);
 }
 
 Result<> make_hard_link(const kernel::Beneath& tree, const std::string& existing, const std::string& path) {

@@ -21,7 +21,32 @@ struct Attributes {
   std::map<std::string, std::string> extended = {};
 };
 
-// Both block, and follow no link. "." is the directory itself.
+// A symbolic link has neither a mode nor extended attributes of its own.
+bool same_attributes(const Attributes& a, const Attributes& b);
+
+// Reads and changes the attributes of one file, which it opens once. It follows no link. The calls block.
+class FileAttributes {
+ public:
+  // "." is the directory itself. `tree` outlives the result.
+  static Result<FileAttributes> open(const kernel::Beneath& tree, const std::string& path);
+  // For a regular file that is open already.
+  static Result<FileAttributes> of(const kernel::Beneath& tree, const std::string& path, kernel::Fd file);
+
+  const Attributes& get() const { return present_; }
+  // Afterwards get() has what the file system has kept of them.
+  Result<> set(const Attributes& wanted);
+
+ private:
+  FileAttributes(const kernel::Beneath& tree, std::string path) : tree_(tree), path_(std::move(path)) {}
+  Result<> read();
+
+  const kernel::Beneath& tree_;
+  std::string path_;
+  kernel::Fd file_;  // only of a regular file or a directory
+  Attributes present_;
+};
+
+// Both block, and follow no link.
 Result<Attributes> read_attributes(const kernel::Beneath& tree, const std::string& path);
 Result<> write_attributes(const kernel::Beneath& tree, const std::string& path, const Attributes& attributes);
 

@@ -102,8 +102,8 @@ Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers) {
   return std::move(lister.listing);
 }
 
-Result<> check_as_listed(const kernel::Beneath& volume, const ListedFile& file) {
-  const Result<struct stat> status = StatusReader(volume).of(file.path);
+Result<> check_as_listed(StatusReader& volume, const ListedFile& file) {
+  const Result<struct stat> status = volume.of(file.path);
   if (!status.ok() && !was_replaced(status.error())) return status.error();
   if (!status.ok() || change_time(*status) != file.changed_ns) return volume_changed();
   return {};

@@ -19,6 +19,7 @@ class StatusReader {
  public:
   explicit StatusReader(const kernel::Beneath& tree) : tree_(tree) {}
 
+  const kernel::Beneath& tree() const { return tree_; }
   Result<struct stat> of(const std::string& path);
 
  private:
@@ -50,7 +51,7 @@ struct Listing {
 Result<Listing> list_volume(const kernel::Beneath& volume, Writers writers);
 
 // Fails with volume_changed() if the file's change time is another by now.
-Result<> check_as_listed(const kernel::Beneath& volume, const ListedFile& file);
+Result<> check_as_listed(StatusReader& volume, const ListedFile& file);
 Error volume_changed();
 // Tells whether the error says that a path is gone, or has become a file of another type.
 bool was_replaced(const Error& error);

@@ -48,7 +48,7 @@ class MirrorSource {
  private:
   Result<> describe_content(const kernel::Beneath& tree, schema::MirroredFile& out);
   Result<> describe_range(const kernel::Beneath& tree, schema::MirroredFile& out) const;
-  Result<> describe_attributes(const kernel::Beneath& tree, schema::MirroredFile& out);
+  Result<> describe_attributes(const kernel::Beneath& tree, StatusReader& statuses, schema::MirroredFile& out);
   bool tolerates(const Error& error) const { return writers_ == Writers::kRunning && was_replaced(error); }
 
   std::string directory_;  // No descriptor is kept, because it would keep the volume from being unmounted.

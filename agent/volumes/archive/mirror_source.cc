@@ -111,12 +111,13 @@ Result<> MirrorSource::describe_content(const kernel::Beneath& tree, schema::Mir
   return described;
 }
 
-Result<> MirrorSource::describe_attributes(const kernel::Beneath& tree, schema::MirroredFile& out) {
+Result<> MirrorSource::describe_attributes(const kernel::Beneath& tree, StatusReader& statuses,
+                                           schema::MirroredFile& out) {
   const ListedFile& file = listing_.files[next_attributes_++];
   DigestCache::SmallFile* known = cache_ ? cache_->small_file(file) : nullptr;
   Attributes attributes{file.info};
   if (known == nullptr || !known->has_no_attributes) {
-    if (writers_ == Writers::kStopped) STEPPE_TRY_VOID(check_as_listed(tree, file));
+    if (writers_ == Writers::kStopped) STEPPE_TRY_VOID(check_as_listed(statuses, file));
     if (file.hard_link) return {};
     STEPPE_TRY(attributes, read_attributes(tree, file.path));
     if (known != nullptr) known->has_no_attributes = attributes.extended.empty();
@@ -141,12 +142,14 @@ Result<schema::MirrorBatch> MirrorSource::describe() {
   batch.set_number(batches_++);
   batch.set_attributes(next_content_ == listing_.files.size());
 
+  StatusReader statuses(tree);
   uint64_t content = 0, description = 0;
   while (content < kMirrorWindow && description < kLargestDescription) {
     if ((batch.attributes() ? next_attributes_ : next_content_) == listing_.files.size()) break;
 
     schema::MirroredFile file;
-    const Result<> described = batch.attributes() ? describe_attributes(tree, file) : describe_content(tree, file);
+    const Result<> described =
+        batch.attributes() ? describe_attributes(tree, statuses, file) : describe_content(tree, file);
     if (!described.ok() && !tolerates(described.error())) return described.error();
 
     content += file.hole() ? 0 : file.length();

@@ -83,11 +83,6 @@ Result<> add_differing_ranges(const kernel::Beneath& tree, const schema::Mirrore
   return {};
 }
 
-bool same_attributes(const Attributes& a, const Attributes& b) {
-  if (a.info.uid != b.info.uid || a.info.gid != b.info.gid || a.info.modified_ns != b.info.modified_ns) return false;
-  return a.info.type == kernel::FileType::kSymlink || (a.info.mode == b.info.mode && a.extended == b.extended);
-}
-
 Attributes wanted_attributes(const schema::MirroredFile& file, kernel::FileType type) {
   Attributes wanted{{.type = type,
                      .mode = file.mode() & 07777,
@@ -111,13 +106,10 @@ Result<> create_entry(const kernel::Beneath& tree, const schema::MirroredFile& f
 }
 
 Result<> mirror_attributes(const kernel::Beneath& tree, const schema::MirroredFile& file) {
-  STEPPE_TRY(const Attributes before, read_attributes(tree, file.path()));
-  const Attributes wanted = wanted_attributes(file, before.info.type);
-  if (same_attributes(before, wanted)) return {};
-
-  STEPPE_TRY_VOID(write_attributes(tree, file.path(), wanted));
-  STEPPE_TRY(const Attributes after, read_attributes(tree, file.path()));
-  if (same_attributes(after, wanted)) return {};
+  STEPPE_TRY(FileAttributes present, FileAttributes::open(tree, file.path()));
+  const Attributes wanted = wanted_attributes(file, present.get().info.type);
+  STEPPE_TRY_VOID(present.set(wanted));
+  if (same_attributes(present.get(), wanted)) return {};
   return {Code::kUnsupported,
           "its file system does not keep the owner, mode, exact time or attributes of " + file.path()};
 }

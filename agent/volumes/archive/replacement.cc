@@ -13,6 +13,7 @@
 #include "init/sys/bulk/pacer.h"
 #include "init/sys/bulk/tree_sync.h"
 #include "init/sys/kernel/tree_edit.h"
+#include "init/sys/tree/file_content.h"
 
 namespace steppe::volumes {
 namespace {
@@ -45,28 +46,19 @@ class VolumeSink final : public archive::TarSink {
     }
     if (entry.name.empty()) return {Code::kCorrupt, "the archive has a file without a name"};
 
+    if (create(entry).ok()) return {};
+
+    // An archive need not list directories, and may have a name twice.
     if (entry.name.contains('/'))
       STEPPE_TRY_VOID(tree_.make_directories(entry.name.substr(0, entry.name.rfind('/')), 0755));
     STEPPE_TRY_VOID(kernel::remove_entry(tree_, entry.name));
     directories_.erase(entry.name);
-
-    if (entry.type == '1') {
-      STEPPE_TRY(const std::string existing, archive::name_in_archive(entry.link));
-      return make_hard_link(tree_, existing, entry.name);
-    }
-    if (entry.type == '2') return tree_.symlink(entry.link, entry.name);
-    if (entry.type == '6') return make_fifo(tree_, entry.name);
-    if (entry.type != '0')
-      return {Code::kUnsupported, "archive entry " + entry.name + " is not a file, directory, link or FIFO"};
-
-    STEPPE_TRY(file_, tree_.open(entry.name, O_WRONLY | O_CREAT | O_EXCL, 0600));
-    name_ = entry.name;
-    return {};
+    return create(entry);
   }
 
   // Runs of zeros become holes, so that a sparse file stays one.
   Result<> data(ByteView bytes) override {
-    if (as_text(bytes).find_first_not_of('\0') == std::string_view::npos) return hole(bytes.size());
+    if (kernel::is_all_zeros(as_text(bytes))) return hole(bytes.size());
     return bulk::write(file_, name_, bytes);
   }
 
@@ -91,6 +83,22 @@ class VolumeSink final : public archive::TarSink {
   }
 
  private:
+  // Fails if the name is taken.
+  Result<> create(const TarEntry& entry) {
+    if (entry.type == '1') {
+      STEPPE_TRY(const std::string existing, archive::name_in_archive(entry.link));
+      return make_hard_link(tree_, existing, entry.name);
+    }
+    if (entry.type == '2') return tree_.symlink(entry.link, entry.name);
+    if (entry.type == '6') return make_fifo(tree_, entry.name);
+    if (entry.type != '0')
+      return {Code::kUnsupported, "archive entry " + entry.name + " is not a file, directory, link or FIFO"};
+
+    STEPPE_TRY(file_, tree_.open(entry.name, O_WRONLY | O_CREAT | O_EXCL, 0600));
+    name_ = entry.name;
+    return {};
+  }
+
   const Beneath& tree_;
   kernel::Fd file_;
   std::string name_;

@@ -40,10 +40,13 @@ Result<> TreeArchive::find_holes(const kernel::Beneath& tree, size_t index) {
   return {};
 }
 
-Result<std::string> TreeArchive::header_of(const kernel::Beneath& tree, size_t index) const {
+Result<std::string> TreeArchive::header_of(StatusReader& files, size_t index) const {
   const ListedFile& file = listing_.files[index];
-  STEPPE_TRY_VOID(check_as_listed(tree, file));
-  STEPPE_TRY(Attributes attributes, read_attributes(tree, file.path));
+  STEPPE_TRY_VOID(check_as_listed(files, file));
+  Attributes attributes{file.info};
+  if (has_extended_attributes_[index]) {
+    STEPPE_TRY(attributes, read_attributes(files.tree(), file.path));
+  }
 
   archive::TarEntry entry = copy::tar_entry(file.path, attributes.info);
   if (file.hard_link) entry.type = '1';
@@ -78,9 +81,13 @@ Result<TreeArchive> TreeArchive::scan(const std::string& directory, Holes holes)
   STEPPE_TRY(out.listing_, list_volume(tree, Writers::kStopped));
 
   upgrade::Sha256 version;
+  StatusReader files(tree);
   for (size_t index = 0; index < out.listing_.files.size(); ++index) {
     if (holes == Holes::kSkipped) STEPPE_TRY_VOID(out.find_holes(tree, index));
-    STEPPE_TRY(const std::string header, out.header_of(tree, index));
+    const Result<Attributes> attributes = read_attributes(tree, out.listing_.files[index].path);
+    out.has_extended_attributes_.push_back(!attributes.ok() || !attributes->extended.empty());  // header_of() says why
+
+    STEPPE_TRY(const std::string header, out.header_of(files, index));
     version.add(as_bytes(header + std::to_string(out.listing_.files[index].changed_ns)));
 
     const uint64_t stored = out.stored_size(index);
@@ -95,16 +102,16 @@ Result<TreeArchive> TreeArchive::scan(const std::string& directory, Holes holes)
 }
 
 // `from` and `to` count from the entry's start. Zeros follow its content.
-Result<> TreeArchive::append_part(const kernel::Beneath& tree, size_t index, uint64_t from, uint64_t to,
+Result<> TreeArchive::append_part(StatusReader& files, size_t index, uint64_t from, uint64_t to,
                                   std::string& out) const {
-  STEPPE_TRY(const std::string header, header_of(tree, index));
+  STEPPE_TRY(const std::string header, header_of(files, index));
   const size_t base = out.size();
   if (from < header.size()) out.append(header, from, to - from);
   out.resize(base + (to - from));
 
   const uint64_t end = std::min(to, header.size() + stored_size(index));
   for (uint64_t at = std::max<uint64_t>(from, header.size()); at < end;) {
-    STEPPE_TRY(const kernel::Fd file, tree.open_file(listing_.files[index].path));
+    STEPPE_TRY(const kernel::Fd file, files.tree().open_file(listing_.files[index].path));
     const DataRange range = range_at(index, at - header.size());
     const uint64_t length = std::min(end - at, range.end - range.begin);
     const ByteSpan into = std::as_writable_bytes(std::span(out).subspan(base + (at - from), length));
@@ -117,13 +124,17 @@ Result<> TreeArchive::append_part(const kernel::Beneath& tree, size_t index, uin
 
 Result<std::string> TreeArchive::read(uint64_t offset, uint64_t length) const {
   STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory_));
+  StatusReader files(tree);
+  const uint64_t end = std::min(size_, offset + length);
   std::string out;
-  for (const uint64_t end = std::min(size_, offset + length); offset < end;) {
+  out.reserve(end - std::min(end, offset));
+
+  while (offset < end) {
     const auto next = std::ranges::upper_bound(starts_, offset);
     const auto index = static_cast<size_t>(next - starts_.begin()) - 1;
     const uint64_t to = next == starts_.end() ? end : std::min(end, *next);
 
-    STEPPE_TRY_VOID(append_part(tree, index, offset - starts_[index], to - starts_[index], out));
+    STEPPE_TRY_VOID(append_part(files, index, offset - starts_[index], to - starts_[index], out));
     offset = to;
   }
   return out;
@@ -144,7 +155,8 @@ Result<std::string> TreeArchive::sha256(uint64_t offset, uint64_t length) const 
 // A new or removed file changes its directory.
 Result<> TreeArchive::check_unchanged() const {
   STEPPE_TRY(const kernel::Beneath tree, kernel::Beneath::at(directory_));
-  for (const ListedFile& file : listing_.files) STEPPE_TRY_VOID(check_as_listed(tree, file));
+  StatusReader files(tree);
+  for (const ListedFile& file : listing_.files) STEPPE_TRY_VOID(check_as_listed(files, file));
   return {};
 }
 

@@ -40,13 +40,14 @@ class TreeArchive {
 
   Result<> find_holes(const kernel::Beneath& tree, size_t index);
   // Returns all that comes before the file's content.
-  Result<std::string> header_of(const kernel::Beneath& tree, size_t index) const;
+  Result<std::string> header_of(StatusReader& files, size_t index) const;
   uint64_t stored_size(size_t index) const;
   // Returns the part of the file that is stored in one piece from this offset of its stored content on.
   DataRange range_at(size_t index, uint64_t offset) const;
-  Result<> append_part(const kernel::Beneath& tree, size_t index, uint64_t from, uint64_t to, std::string& out) const;
+  Result<> append_part(StatusReader& files, size_t index, uint64_t from, uint64_t to, std::string& out) const;
 
   std::map<size_t, SparseFile> sparse_;  // The key is the file's index in the listing.
+  std::vector<bool> has_extended_attributes_;  // by that index
   std::string directory_, version_;
   Listing listing_;
   std::deque<uint64_t> starts_;  // There is one for each file.

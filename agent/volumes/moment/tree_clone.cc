@@ -27,11 +27,6 @@ constexpr Duration kStampSettles = std::chrono::milliseconds(1100);  // ext4 wit
 constexpr std::array<uint32_t, 4> kStampMappedWrites{EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC,
                                                      F2FS_SUPER_MAGIC};
 
-bool equal_attributes(const Attributes& a, const Attributes& b) {
-  return a.info.uid == b.info.uid && a.info.gid == b.info.gid && a.info.mode == b.info.mode &&
-         a.info.modified_ns == b.info.modified_ns && a.extended == b.extended;
-}
-
 }  // namespace
 
 bool stamps_mapped_writes(const kernel::Beneath& tree) {
@@ -48,6 +43,11 @@ struct TreeClone::Pass {
   int64_t settled_before_ns = 0;
   uint64_t device = 0;  // of the source's top; a file system that is mounted below it may be of any type
   Update update = {};
+
+  Result<> set_attributes(FileAttributes& present, const Attributes& wanted) {
+    update.changed = update.changed || !same_attributes(present.get(), wanted);
+    return present.set(wanted);
+  }
 };
 
 Result<> TreeClone::adopt_target(const kernel::Beneath& target) {
@@ -124,10 +124,18 @@ Result<> TreeClone::make_entry(Pass& pass, const ScannedFile& file) {
   return {};
 }
 
-Result<> TreeClone::clone_content(Pass& pass, const std::string& path) {
-  STEPPE_TRY(const kernel::Fd source, pass.source.open_file(path));
-  STEPPE_TRY(const kernel::Fd target, pass.target.open(path, O_RDWR));
+Result<> TreeClone::clone_file(Pass& pass, const std::string& path) {
+  STEPPE_TRY(kernel::Fd source, pass.source.open_file(path));
+  STEPPE_TRY(kernel::Fd target, pass.target.open(path, O_RDWR));
+  STEPPE_TRY_VOID(clone_content(pass, path, source, target));
 
+  STEPPE_TRY(const FileAttributes wanted, FileAttributes::of(pass.source, path, std::move(source)));
+  STEPPE_TRY(FileAttributes present, FileAttributes::of(pass.target, path, std::move(target)));
+  return pass.set_attributes(present, wanted.get());
+}
+
+Result<> TreeClone::clone_content(Pass& pass, const std::string& path, const kernel::Fd& source,
+                                  const kernel::Fd& target) {
   if (pass.writers == Writers::kRunning) {
     const MonoTime began = clock_.now();
     const unsigned whole = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
@@ -154,12 +162,9 @@ Result<> TreeClone::clone_content(Pass& pass, const std::string& path) {
 
 Result<> TreeClone::clone_attributes(Pass& pass, const std::string& path) {
   STEPPE_TRY(const Attributes wanted, read_attributes(pass.source, path));
-  STEPPE_TRY(const Attributes present, read_attributes(pass.target, path));
-  if (wanted.info.type != present.info.type) return {Code::kNotFound, path + " was replaced"};
-  if (equal_attributes(wanted, present)) return {};
-
-  pass.update.changed = true;
-  return write_attributes(pass.target, path, wanted);
+  STEPPE_TRY(FileAttributes present, FileAttributes::open(pass.target, path));
+  if (wanted.info.type != present.get().info.type) return {Code::kNotFound, path + " was replaced"};
+  return pass.set_attributes(present, wanted);
 }
 
 Result<> TreeClone::clone_entry(Pass& pass, const ScannedFile& file) {
@@ -190,8 +195,7 @@ Result<> TreeClone::clone_entry(Pass& pass, const ScannedFile& file) {
   if (S_ISDIR(type)) {
     stale_directories_.insert(file.path);
   } else if (file.first_name.empty()) {
-    if (S_ISREG(type)) STEPPE_TRY_VOID(clone_content(pass, file.path));
-    STEPPE_TRY_VOID(clone_attributes(pass, file.path));
+    STEPPE_TRY_VOID(S_ISREG(type) ? clone_file(pass, file.path) : clone_attributes(pass, file.path));
   }
 
   // A hard link is made anew for as long as its first name is.

@@ -77,7 +77,8 @@ class TreeClone {
   std::vector<std::string> vanished_paths(const TreeScan& scan) const;
   Result<> clone_entry(Pass& pass, const ScannedFile& file);
   Result<> make_entry(Pass& pass, const ScannedFile& file);
-  Result<> clone_content(Pass& pass, const std::string& path);
+  Result<> clone_file(Pass& pass, const std::string& path);
+  Result<> clone_content(Pass& pass, const std::string& path, const kernel::Fd& source, const kernel::Fd& target);
   Result<> clone_attributes(Pass& pass, const std::string& path);
 
   const Clock& clock_;

@@ -15,6 +15,7 @@
 #include "init/sys/kernel/file_access.h"
 #include "init/sys/kernel/host_file.h"
 #include "init/sys/kernel/host_path.h"
+#include "init/sys/tree/file_content.h"
 #include "init/upgrade/sha256.h"
 
 namespace steppe::seeds {
@@ -50,13 +51,13 @@ PackRange range_of_pack(const Seed& seed, size_t index) {
 
 // A service that mounts the whole volume could have put a pipe or a device there.
 Result<kernel::Fd> open_staged(const Beneath& volume, const std::string& path) {
-  Result<kernel::Fd> made = volume.open(path, O_WRONLY | O_CREAT | O_EXCL, 0600);
+  Result<kernel::Fd> made = volume.open(path, O_RDWR | O_CREAT | O_EXCL, 0600);
   if (made.ok() || made.error().sys_errno() != EEXIST) return made;
 
   STEPPE_TRY(const kernel::Fd place, volume.open(path, O_PATH));
   STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(place, path));
   if (info.type != kernel::FileType::kFile) return {Code::kDenied, path + " is no regular file"};
-  return kernel::open_host(std::format("/proc/self/fd/{}", place.get()), O_WRONLY);
+  return kernel::open_host(std::format("/proc/self/fd/{}", place.get()), O_RDWR);
 }
 
 Result<> set_access(const Beneath& volume, const std::string& path, const Entry& wanted) {
@@ -158,7 +159,7 @@ Result<> Delivery::take_pack(size_t index, const kernel::Fd& pack) const {
     STEPPE_TRY(const kernel::Fd file, open_staged(volume_, staged_name(path)));
     for (uint64_t at = part.from; at < part.to; at += kBlockBytes) {
       STEPPE_TRY(const std::string block, read_exactly(pack, at - range.from, std::min(kBlockBytes, part.to - at)));
-      if (block.find_first_not_of('\0') == std::string::npos) continue;  // It stays a hole.
+      if (kernel::is_all_zeros(block)) continue;  // It stays a hole.
 
       if (::lseek(file.get(), static_cast<off_t>(at - change.wanted.offset), SEEK_SET) < 0)
         return Error::from_errno(errno, "write " + path);
@@ -181,15 +182,22 @@ Result<> Delivery::complete_staged(const std::string& path, const Entry& wanted)
   }
 
   STEPPE_TRY(const kernel::Fd file, open_staged(volume_, name));
-  const timespec modified{wanted.modified_ns / 1'000'000'000, wanted.modified_ns % 1'000'000'000};
-  const timespec times[] = {modified, modified};
-  if (::ftruncate(file.get(), static_cast<off_t>(wanted.size)) != 0 || ::futimens(file.get(), times) != 0)
+  STEPPE_TRY(const kernel::FileInfo info, kernel::stat_fd(file, path));
+  if (info.size.count != wanted.size && ::ftruncate(file.get(), static_cast<off_t>(wanted.size)) != 0)
     return Error::from_errno(errno, "write " + path);
 
-  STEPPE_TRY(const std::string digest, digest_of_file(volume_, name));
-  if (digest == wanted.content) return set_access(volume_, name, wanted);
-  STEPPE_TRY_VOID(volume_.remove_tree(kStaged));
-  return {Code::kUnavailable, path + " has not arrived whole"};
+  STEPPE_TRY(const std::string digest, digest_of_file(file));
+  if (digest != wanted.content) {
+    STEPPE_TRY_VOID(volume_.remove_tree(kStaged));
+    return {Code::kUnavailable, path + " has not arrived whole"};
+  }
+
+  const timespec modified{wanted.modified_ns / 1'000'000'000, wanted.modified_ns % 1'000'000'000};
+  const timespec times[] = {modified, modified};
+  if (::futimens(file.get(), times) != 0 || ::fchown(file.get(), wanted.access.uid, wanted.access.gid) != 0 ||
+      ::fchmod(file.get(), harmless_mode(wanted)) != 0)
+    return Error::from_errno(errno, "set the time, owner and mode of " + path);
+  return {};
 }
 
 // Another service may still run, and may have written there since the plan.

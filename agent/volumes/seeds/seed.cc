@@ -5,17 +5,15 @@
 //   TYPE MODE UID GID MODIFIED SIZE OFFSET CONTENT PATH
 #include "agent/volumes/seeds/seed.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
+#include <array>
 #include <cerrno>
-#include <climits>
 #include <format>
 
 #include "agent/lib/content_names/content_names.h"
 #include "init/base/text.h"
 #include "init/sys/kernel/file_access.h"
+#include "init/sys/tree/file_content.h"
 #include "init/sys/tree/tree_walk.h"
 #include "init/upgrade/sha256.h"
 
@@ -70,14 +68,6 @@ Result<> parse_entry(const Words& words, Seed& seed) {
 
   seed.entries[std::move(path)] = std::move(entry);
   return {};
-}
-
-Result<std::string> target_of_link(const kernel::Beneath& tree, const std::string& path) {
-  STEPPE_TRY(const kernel::Fd link, tree.open(path, O_PATH | O_NOFOLLOW));
-  std::string target(PATH_MAX, '\0');
-  const ssize_t length = ::readlinkat(link.get(), "", target.data(), target.size());
-  if (length < 0) return Error::from_errno(errno, "read the link " + path);
-  return target.substr(0, length);
 }
 
 }  // namespace
@@ -139,15 +129,19 @@ Result<Entry> look_at(const kernel::Beneath& tree, const std::string& path) {
     entry.size = info->size.count;
   } else if (info->type == kernel::FileType::kSymlink) {
     entry.type = Entry::Type::kLink;
-    STEPPE_TRY(entry.content, target_of_link(tree, path));
+    STEPPE_TRY(entry.content, kernel::link_target(tree, path));
   }
   return entry;
 }
 
 Result<std::string> digest_of_file(const kernel::Beneath& tree, const std::string& path) {
   STEPPE_TRY(const kernel::Fd file, tree.open_file(path));
+  return digest_of_file(file);
+}
+
+Result<std::string> digest_of_file(const kernel::Fd& file) {
   upgrade::Sha256 hash;
-  std::vector<std::byte> block(64 << 10);
+  std::array<std::byte, 32 << 10> block;
   for (uint64_t offset = 0;;) {
     STEPPE_TRY(const size_t count, kernel::read_at(file, offset, block));
     if (count == 0) break;

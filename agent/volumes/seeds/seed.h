@@ -70,6 +70,7 @@ std::string parent_path(std::string_view path);
 Result<Entry> look_at(const kernel::Beneath& tree, const std::string& path);
 // (blocks)
 Result<std::string> digest_of_file(const kernel::Beneath& tree, const std::string& path);
+Result<std::string> digest_of_file(const kernel::Fd& file);
 // (blocks) Fails if the file ends before that range does.
 Result<std::string> read_exactly(const kernel::Fd& file, uint64_t offset, uint64_t length);
 inline constexpr uint64_t kBlockBytes = 256 << 10;

@@ -34,10 +34,7 @@ class TreeWriter {
   }
 
   Result<WrittenTree> run_on(const std::vector<std::string>& paths) {
-    for (const std::string& path : paths) {
-      const Result<kernel::FileInfo> info = tree_.stat(path);
-      if (is_reached(info) && info->device == device_) STEPPE_TRY_VOID(begin_file(path, info->size.count));
-    }
+    for (const std::string& path : paths) STEPPE_TRY_VOID(begin_file(path));
     STEPPE_TRY_VOID(await_all_but(0));
     return written_;
   }
@@ -55,21 +52,28 @@ class TreeWriter {
 
     for (const kernel::DirectoryEntry& entry : *entries) {
       const std::string path = directory.empty() ? entry.name : directory + "/" + entry.name;
-      const Result<kernel::FileInfo> info = tree_.stat(path);
       ++written_.steps;
-      if (!is_reached(info) || info->device != device_) continue;
-
-      if (info->type == kernel::FileType::kDirectory) directories_.push_back(path);
-      if (info->type == kernel::FileType::kFile) STEPPE_TRY_VOID(begin_file(path, info->size.count));
+      STEPPE_TRY_VOID(entry.type == kernel::FileType::kFile ? begin_file(path) : visit_other(path));
     }
     return {};
   }
 
-  Result<> begin_file(const std::string& path, uint64_t size) {
+  // Not every file system lists types.
+  Result<> visit_other(const std::string& path) {
+    const Result<kernel::FileInfo> info = tree_.stat(path);
+    if (!is_reached(info) || info->device != device_) return {};
+
+    if (info->type == kernel::FileType::kDirectory) directories_.push_back(path);
+    return info->type == kernel::FileType::kFile ? begin_file(path) : Result<>();
+  }
+
+  Result<> begin_file(const std::string& path) {
     Result<kernel::Fd> file = tree_.open_file(path);
     if (!is_reached(file)) return {};
+    const Result<kernel::FileInfo> info = kernel::stat_fd(*file, path);
+    if (!is_reached(info) || info->device != device_) return {};
 
-    for (uint64_t at = 0; at < size; at += kPieceOfFile) {
+    for (uint64_t at = 0, size = info->size.count; at < size; at += kPieceOfFile) {
       const off_t data = ::lseek(file->get(), static_cast<off_t>(at), SEEK_DATA);
       if (data < 0) break;
       at = std::min(size, static_cast<uint64_t>(data));
