@@ -25,8 +25,9 @@ http::BodySource slices_of(const std::string& content) {
   return [rest = std::make_shared<std::string_view>(content)] { return next_slice(rest); };
 }
 
-io::Task<Result<SnapshotStore::File>> verified_file(std::string file, std::string id, const std::string& content) {
-  STEPPE_CO_TRY(SnapshotStore::File described, co_await describe_file(std::move(file), slices_of(content)));
+io::Task<Result<SnapshotStore::File>> verified_file(const SnapshotStore& store, std::string file, std::string id,
+                                                    const std::string& content) {
+  STEPPE_CO_TRY(SnapshotStore::File described, co_await describe_file(store, std::move(file), slices_of(content)));
   if (!id.empty() && described.sha256 != id)
     co_return Error(Code::kCorrupt, std::format("the content of object {} has another SHA-256", id));
   co_return described;
@@ -94,7 +95,7 @@ io::Task<Result<>> RepositoryAccess::write(SnapshotStore& store, const Step& ste
   if (pieces.size() < step.size()) co_return Result<>();
 
   const std::string content = std::move(uploads_.extract(file).mapped());
-  STEPPE_CO_TRY(const SnapshotStore::File verified, co_await verified_file(file, step.name(), content));
+  STEPPE_CO_TRY(const SnapshotStore::File verified, co_await verified_file(store, file, step.name(), content));
   if (rights_ == Rights::kAppend && step.type() == "snapshots") {
     if (!snapshot_id_.empty() && snapshot_id_ != step.name())
       co_return Error(Code::kDenied, "this run has written its snapshot already");
@@ -155,7 +156,8 @@ io::Task<Result<std::string>> RepositoryAccess::publish(io::Deadline deadline) {
   const std::string id = snapshot_id_, content = snapshot_;
 
   STEPPE_CO_TRY(const std::unique_ptr<SnapshotStore> store, open_(std::move(deadline)));
-  STEPPE_CO_TRY(const SnapshotStore::File file, co_await verified_file(path_ + "/snapshots/" + id, id, content));
+  STEPPE_CO_TRY(const SnapshotStore::File file,
+                co_await verified_file(*store, path_ + "/snapshots/" + id, id, content));
   STEPPE_CO_TRY_VOID(co_await store->put(file, slices_of(content)));
   co_return id;
 }
@@ -165,7 +167,7 @@ io::Task<Result<>> RepositoryAccess::rename(std::string from, std::string to, io
   STEPPE_CO_TRY(const auto found, co_await store->read(path_ + "/" + from, 0, restic::kPieceBytes.count));
   if (!found) co_return Result<>();
 
-  STEPPE_CO_TRY(const SnapshotStore::File file, co_await verified_file(path_ + "/" + to, "", found->bytes));
+  STEPPE_CO_TRY(const SnapshotStore::File file, co_await verified_file(*store, path_ + "/" + to, "", found->bytes));
   STEPPE_CO_TRY_VOID(co_await store->put(file, slices_of(found->bytes)));
   co_return co_await store->remove(path_ + "/" + from);
 }

@@ -68,6 +68,8 @@ class S3Store final : public SnapshotStore {
   S3Store(const Clock& clock, providers::HttpPeer peer, Place place, io::Deadline deadline)
       : clock_(clock), peer_(std::move(peer)), place_(std::move(place)), deadline_(std::move(deadline)) {}
 
+  bool wants_md5() const override { return true; }
+
   io::Task<Result<>> put(File file, http::BodySource content) override {
     if (file.size > kLargestAmazonPut.count && place_.endpoint.host.ends_with(".amazonaws.com"))
       co_return Error(Code::kExhausted,

@@ -42,7 +42,8 @@ http::BodySource pieces_on_pool(io::Loop& loop, const SnapshotContent& content) 
       [&loop, next = content.from_start()] { return bulk::run(loop, [&next] { return Result<std::string>(next()); }); };
 }
 
-io::Task<Result<SnapshotStore::File>> describe_file(std::string name, http::BodySource content) {
+io::Task<Result<SnapshotStore::File>> describe_file(const SnapshotStore& store, std::string name,
+                                                    http::BodySource content) {
   SnapshotStore::File file{std::move(name)};
   upgrade::Sha256 sum;
   Md5Sum md5;
@@ -50,12 +51,12 @@ io::Task<Result<SnapshotStore::File>> describe_file(std::string name, http::Body
     STEPPE_CO_TRY(const std::string piece, co_await content());
     if (piece.empty()) break;
     sum.add(as_bytes(piece));
-    md5.add(piece);
+    if (store.wants_md5()) md5.add(piece);
     file.size += piece.size();
   }
   STEPPE_CO_TRY(const upgrade::Digest digest, sum.finish());
   file.sha256 = hex(digest);
-  file.md5 = md5.finish_as_base64();
+  if (store.wants_md5()) file.md5 = md5.finish_as_base64();
   co_return file;
 }
 
@@ -64,7 +65,7 @@ io::Task<Result<SnapshotStore::File>> save_verified(io::Loop& loop, SnapshotStor
   std::string stamp = format_rfc3339(loop.wall()).substr(0, 19);
   std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
   const std::string name = std::format("{}{}Z-{:010}.snap", snapshot_prefix(content.cluster_id), stamp, content.index);
-  STEPPE_CO_TRY(const SnapshotStore::File file, co_await describe_file(name, pieces_on_pool(loop, content)));
+  STEPPE_CO_TRY(const SnapshotStore::File file, co_await describe_file(store, name, pieces_on_pool(loop, content)));
 
   STEPPE_CO_TRY_VOID(co_await store.put(file, pieces_on_pool(loop, content)));
   const Result<std::string> stored = co_await store.read_back(file.name);

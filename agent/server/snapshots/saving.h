@@ -16,8 +16,9 @@ struct SnapshotContent {
   std::function<Pieces()> from_start;  // gives the same bytes each time
 };
 
-// Returns the file with its size and digests, which put() needs. `content` is read to its end.
-io::Task<Result<SnapshotStore::File>> describe_file(std::string name, http::BodySource content);
+// Returns the file with its size and digests, which the store's put() needs. `content` is read to its end.
+io::Task<Result<SnapshotStore::File>> describe_file(const SnapshotStore& store, std::string name,
+                                                    http::BodySource content);
 http::BodySource pieces_on_pool(io::Loop& loop, const SnapshotContent& content);
 
 // Stores the snapshot as steppe-CLUSTER-TIME-INDEX.snap and reads it back. One that differs is removed.

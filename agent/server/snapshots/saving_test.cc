@@ -11,6 +11,8 @@ namespace {
 
 class MemoryStore final : public SnapshotStore {
  public:
+  bool wants_md5() const override { return is_like_s3; }
+
   io::Task<Result<>> put(File file, http::BodySource content) override {
     STEPPE_CO_TRY(files[file.name], co_await content());
     files[file.name] += damage;
@@ -44,6 +46,7 @@ class MemoryStore final : public SnapshotStore {
 
   std::map<std::string, std::string> files;
   std::string damage;
+  bool is_like_s3 = false;
 };
 
 class Saving : public ::testing::Test {
@@ -74,6 +77,15 @@ TEST_F(Saving, ASnapshotThatReadsBackDifferentlyIsRemoved) {
   store_.damage = "!";
   EXPECT_EQ(finish(save_verified(loop_, store_, content)).error().code(), Code::kCorrupt);
   EXPECT_EQ(store_.files, (std::map<std::string, std::string>{{good, "state"}}));
+}
+
+TEST_F(Saving, OnlyAStoreThatWantsAnMd5GetsOne) {
+  const SnapshotContent content{
+      "ours", 7, [] { return [rest = std::string("abc")]() mutable { return std::exchange(rest, {}); }; }};
+  EXPECT_EQ(finish(save_verified(loop_, store_, content)).value().md5, "");
+
+  store_.is_like_s3 = true;
+  EXPECT_EQ(finish(save_verified(loop_, store_, content)).value().md5, "kAFQmDzST7DWlj99KOF/cg==");
 }
 
 TEST_F(Saving, RetentionSparesTheLatestAndWhatIsNotOurs) {

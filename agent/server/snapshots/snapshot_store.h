@@ -18,7 +18,7 @@ class SnapshotStore {
     std::string name;
     uint64_t size = 0;
     std::string sha256 = {};  // in hex
-    std::string md5 = {};  // in base64; empty where the host forbids MD5
+    std::string md5 = {};  // in base64; empty unless wants_md5(), and where the host forbids MD5
   };
 
   struct Range {
@@ -28,6 +28,7 @@ class SnapshotStore {
 
   virtual ~SnapshotStore() = default;
 
+  virtual bool wants_md5() const { return false; }
   // The file appears whole or not at all.
   virtual io::Task<Result<>> put(File file, http::BodySource content) = 0;
   // The SHA-256 of what is stored, in hex.
