@@ -45,7 +45,10 @@ Result<std::string> read_range(const kernel::Fd& file, uint64_t offset, uint64_t
 class Export {
  public:
   Export(Context& context, const VolumePlace& volume)
-      : transfer_(context), route_(archive_route(volume)), query_(archive_query(volume)) {}
+      : transfer_(context), route_(archive_route(volume)), query_(archive_query(volume)) {
+    // The server would spend far more time on gzip than on all else.
+    context.add_header("Accept-Encoding", "identity");
+  }
 
   io::Task<Result<>> begin() { return transfer_.ask("GET", route_, query_, archive_); }
 

@@ -28,7 +28,9 @@ mkdir -m 700 "$data/private"; head -c 20M /dev/urandom >"$data/private/rows"; ln
 chown -hR 70:71 "$data"
 described "$data" >original
 
+bytes_before=$(wire_bytes lan)
 expect_text "it is exported" 'Exported volume data' steppe volume export data data.tar
+expect "without gzip, which would undo the growth by base64" test $(($(wire_bytes lan) - bytes_before)) -gt $((26 << 20))
 expect "with its checksum" sha256sum -c data.tar.sha256
 expect "tar unpacks it" tar -xf data.tar -C unpacked
 expect "to the same files" same_files unpacked
