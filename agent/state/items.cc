@@ -37,7 +37,7 @@ void Snapshot::each_item(std::string_view kind, std::string_view from, Order ord
   const std::string first = !forward && from.empty() ? std::string(kind) + '\1' : item_key(kind, from);
   const auto& keys = root_->items.keys;
   auto cursor = forward ? keys.lower_bound(first) : keys.at_or_before(first);
-  for (; cursor.valid() && kind_of_item(cursor.key()) == kind; forward ? cursor.next() : cursor.prev()) {
+  for (; cursor.valid() && kind_of_item(cursor.key().text()) == kind; forward ? cursor.next() : cursor.prev()) {
     const ItemView view(*root_->items.at(cursor.value()));
     if (!view.id().empty() && !visit(view)) return;
   }
@@ -53,7 +53,7 @@ bool Snapshot::holds_user_data() const {
   // A kind's own row stands before its items, and stays when the last of them is erased.
   const auto& keys = root_->items.keys;
   for (auto cursor = keys.lower_bound(std::string()); !found && cursor.valid();) {
-    const std::string kind(kind_of_item(cursor.key()));
+    const std::string kind(kind_of_item(cursor.key().text()));
     const ItemKind* table = tables::find(kind);  // One that a later version has added counts as the users' data.
     if (table == nullptr || table->holds == Holds::kUserData) {
       each_item(kind, {}, Order::kForward, [&](const ItemView&) {

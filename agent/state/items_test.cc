@@ -81,6 +81,28 @@ TEST_F(Items, AreListedWithinTheirKind) {
   EXPECT_EQ(ids("none", "", Order::kForward), List{});
 }
 
+TEST_F(Items, KeepTheirOrderInEachSnapshotWhetherTheirKeysAreShortOrLong) {
+  std::vector<std::string> all;
+  for (size_t size = 1; size <= 2 * InlineKey::kMaxInline; ++size) {
+    for (const char* start : {"a", "b", "é"}) all.push_back(start + std::string(size, 'x'));
+  }
+  for (const std::string& id : all) apply({write("kind", id, id)});
+  std::ranges::sort(all);
+  ASSERT_EQ(ids("kind", "", Order::kForward), all);
+
+  const Snapshot before = store_.snapshot();
+  std::vector<std::string> kept;
+  for (const std::string& id : all) {
+    schema::ItemWrite erasure = write("kind", id, "");
+    erasure.set_erase(true);
+    if (id.size() % 5 == 0) kept.push_back(id);
+    else apply({erasure});
+  }
+
+  EXPECT_EQ(ids("kind", "", Order::kForward), kept);
+  for (const std::string& id : all) EXPECT_EQ(before.item("kind", id).value().value(), id);
+}
+
 TEST_F(Items, AreWrittenTogetherOrNotAtAll) {
   apply({write("a", "1", "x")});
   schema::ItemWrite stale = write("a", "1", "y");

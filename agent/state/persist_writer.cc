@@ -37,6 +37,7 @@ struct PersistWriter::Progress {
   bool done = false;
   Tree<Uuid, uint32_t>::Cursor ids;
   Tree<std::string, uint32_t>::Cursor names;
+  Tree<InlineKey, uint32_t>::Cursor items;
   std::unordered_map<const JobSpec*, uint64_t> specs;  // looked up only
   uint64_t sequence = 0;
   Section chunk_section = Section::kMeta;
@@ -198,9 +199,9 @@ bool PersistWriter::Progress::step() {
       started = false;
       return true;
     case Section::kItems:
-      if (!started) names = root.items.keys.first(), started = true;
-      for (; names.valid() && waiting.empty(); names.next()) write_item(*root.items.at(names.value()));
-      if (!names.valid()) section = Section::kEnd;
+      if (!started) items = root.items.keys.first(), started = true;
+      for (; items.valid() && waiting.empty(); items.next()) write_item(*root.items.at(items.value()));
+      if (!items.valid()) section = Section::kEnd;
       return true;
     case Section::kEnd:
       write_end();

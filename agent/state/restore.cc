@@ -84,12 +84,12 @@ Result<> succeed(const Root& current, uint64_t index, const schema::LogRestore& 
   };
   std::vector<const ItemRow*> dropped;
   for (auto at = root.items.keys.first(); at.valid(); at.next()) {
-    const std::string& key = at.key();
+    const std::string_view key = at.key().text();
     if (restore_rule(key) == OnRestore::kDropped || kept(key)) dropped.push_back(root.items.at(at.value()));
   }
   for (const ItemRow* row : dropped) restored.erase_item(*row);
   for (auto at = current.items.keys.first(); at.valid(); at.next()) {
-    if (kept(at.key())) restored.put_item(copy_of(*current.items.at(at.value())));
+    if (kept(at.key().text())) restored.put_item(copy_of(*current.items.at(at.value())));
   }
   schema::LogOriginRecord origin;
   origin.set_offset(offset);

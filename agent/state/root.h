@@ -9,6 +9,7 @@
 #include "agent/schema/rows_read.h"
 #include "agent/state/dictionary.h"
 #include "agent/state/digest.h"
+#include "agent/state/inline_key.h"
 #include "agent/state/job_key.h"
 #include "agent/state/node_columns.h"
 #include "agent/state/rows.h"
@@ -87,7 +88,7 @@ struct Root {
 
   Rows<PlainRow, std::string> node_pools;
   Trie config;  // ordinal 0: the scheduler configuration
-  Rows<ItemRow, std::string> items;  // by item_key()
+  Rows<ItemRow, InlineKey> items;  // by item_key()
   Postings items_by_key;  // tables/item_index.h
 
   // Calls f with every handle that owns references.

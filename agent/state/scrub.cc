@@ -19,6 +19,7 @@ std::string key_text(const std::string& key) {
   for (char& c : text) c = c == '\0' ? '/' : c;
   return text;
 }
+std::string key_text(const InlineKey& key) { return key_text(std::string(key.text())); }
 
 }  // namespace
 
@@ -31,6 +32,7 @@ struct Scrub::Progress {
   bool started = false;
   Tree<Uuid, uint32_t>::Cursor ids;
   Tree<std::string, uint32_t>::Cursor names;
+  Tree<InlineKey, uint32_t>::Cursor items;
   uint64_t checked = 0;
   uint64_t sum = 0;
   uint64_t rows = 0;
@@ -111,8 +113,8 @@ struct Scrub::Progress {
                       return row.name == key ? std::string_view() : std::string_view("the index has another key");
                     });
       case 6:
-        return walk(Table::kItems, root.items, names, budget, [](const ItemRow& row, uint32_t, const std::string& key) {
-          return row.key == key ? std::string_view() : std::string_view("the index has another key");
+        return walk(Table::kItems, root.items, items, budget, [](const ItemRow& row, uint32_t, const InlineKey& key) {
+          return row.key == key.text() ? std::string_view() : std::string_view("the index has another key");
         });
       default: return {};
     }
