@@ -203,10 +203,10 @@ std::vector<std::string> DerivedCatalog::applied(const state::Snapshot& before, 
     if (change.table == state::Table::kNodes) derive_node(after, NodeId(change.id));
     if (change.table == state::Table::kAllocs && any) {
       const std::string id = change.id.text();
+      if (!after.item(tables::kServices, id)) continue;
       const schema::ServiceSet* listed = catalog_.find(id);
-      const bool may_change = listed == nullptr ? after.item(tables::kServices, id).has_value()
-                                                : !has_owner(after, id) || disconnected_.contains(listed->node_id());
-      if (may_change) derive_services(after, id);
+      if (listed == nullptr || !has_owner(after, id) || disconnected_.contains(listed->node_id()))
+        derive_services(after, id);
     }
     if (change.table != state::Table::kItems) continue;
     const std::string_view kind = state::kind_of_item(change.key);

@@ -1,7 +1,5 @@
 #include "agent/server/services/services.h"
 
-#include <google/protobuf/util/message_differencer.h>
-
 #include <format>
 
 #include "agent/schema/log.pb.h"
@@ -23,13 +21,6 @@ using endpoint::Method;
 using endpoint::Outcome;
 
 constexpr int kMostErasedAtOnce = 1000;
-
-void add_services_write(ItemBatch& batch, schema::ServiceSet set) {
-  set.clear_create_index();
-  set.clear_modify_index();
-  if (set.services().empty()) batch.erase(tables::kServices, set.id());
-  else batch.put(tables::kServices, set.id(), set);
-}
 
 // A node says which services there are. Whose they are, the state says.
 std::optional<schema::ServiceSet> as_stored(const state::Snapshot& snapshot, const state::NodeView& node,
@@ -70,24 +61,21 @@ io::Task<Outcome<>> Services::allow_probe(const schema::CatalogAccess& request, 
 io::Task<Outcome<>> Services::report(const schema::CatalogReportRequest& request, const Call&,
                                      schema::GenericReply& reply) {
   STEPPE_CO_TRY(const Uuid node_id, parse_id("node", request.node_id()));
-  ItemBatch batch;
+  ServiceWrites::Sets sets;
   {
     const state::Snapshot snapshot = core_.store.snapshot();
     const auto node = snapshot.node(NodeId(node_id));
     if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
     reply.mutable_meta()->set_index(snapshot.index());
     for (const schema::ServiceSet& sent : request.sets()) {
-      std::optional<schema::ServiceSet> set = as_stored(snapshot, *node, sent);
-      if (!set) continue;
-      const auto old = stored_services(snapshot, set->id());
-      set->set_create_index(old ? old->create_index() : 0);
-      set->set_modify_index(old ? old->modify_index() : 0);
-      if (old ? google::protobuf::util::MessageDifferencer::Equals(*old, *set) : set->services().empty()) continue;
-      add_services_write(batch, *std::move(set));
+      if (auto set = as_stored(snapshot, *node, sent)) sets.insert_or_assign(sent.id(), *std::move(set));
     }
   }
-  if (batch.empty()) co_return Outcome<>();
-  co_return co_await batch.commit(core_, *reply.mutable_meta());
+  if (sets.empty()) co_return Outcome<>();
+
+  STEPPE_CO_TRY(const uint64_t index, co_await writes_.store(std::move(sets)));
+  if (index != 0) reply.mutable_meta()->set_index(index);
+  co_return Outcome<>();
 }
 
 io::Task<Outcome<>> Services::remove(const schema::ServiceDeleteRequest& request, const Call& call,
@@ -130,7 +118,8 @@ void Services::applied(const state::Snapshot& before, const state::Snapshot& aft
   if (!core_.leader || after.item_index(tables::kServices) == 0) return;
   if (outcome.log_type == schema::LOG_RESTORE) find_garbage(after, "");
   for (const state::Change& change : outcome.changes) {
-    if (change.table == state::Table::kAllocs) find_garbage(after, change.id.text());
+    if (change.table == state::Table::kAllocs && !has_owner(after, change.id.text()))
+      find_garbage(after, change.id.text());
     if (change.table == state::Table::kNodes) find_garbage(after, std::string(catalog::kNodePrefix) + change.id.text());
     const bool own = change.table == state::Table::kItems && state::kind_of_item(change.key) == tables::kServices;
     if (own && change.key.size() > tables::kServices.name().size() + 1)

@@ -9,6 +9,7 @@
 #include "agent/server/services/connect_endpoint.h"
 #include "agent/server/services/derived_catalog.h"
 #include "agent/server/services/kv_endpoint.h"
+#include "agent/server/services/service_writes.h"
 #include "agent/server/services/session_endpoint.h"
 
 namespace steppe::server {
@@ -51,6 +52,7 @@ class Services {
   Core& core_;
   DerivedCatalog catalog_;
   DeclaredNames names_;
+  ServiceWrites writes_{core_};
   KeyCommits key_commits_{core_};
   SessionClocks session_clocks_{core_, catalog_, key_commits_};
   SessionEndpoint sessions_{core_, catalog_, key_commits_, session_clocks_};

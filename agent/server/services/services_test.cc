@@ -5,6 +5,7 @@
 #include "agent/server/services/erased_keys.h"
 #include "agent/server/services/service_rows.h"
 #include "agent/server/test_cluster.h"
+#include "init/io/scope.h"
 
 namespace steppe::server {
 namespace {
@@ -70,9 +71,70 @@ class ServicesOfCluster : public testing::Test {
     c.call<Method::kCatalogReport>(report_of(node));
   }
 
+  // A report of a service that the node itself has, with that id and port.
+  schema::CatalogReportRequest outside_report(const std::string& id, int port, size_t tag_bytes = 1) const {
+    schema::CatalogReportRequest request = report_of(node);
+    request.mutable_sets(0)->set_id(std::format("node/{}/{}", node, id));
+    request.mutable_sets(0)->mutable_services(0)->set_port(port);
+    request.mutable_sets(0)->mutable_services(0)->add_tags(std::string(tag_bytes, 't'));
+    return request;
+  }
+  int64_t stored_port(const std::string& id) {
+    return stored_services(c.snapshot(), std::format("node/{}/{}", node, id)).value().services(0).port();
+  }
+  io::Task<void> send(schema::CatalogReportRequest request, size_t& taken) {
+    const auto reply = co_await c.dispatcher->call<Method::kCatalogReport>(request, c.context());
+    taken += reply.ok() ? 1 : 0;
+  }
+  // Returns how many were taken.
+  size_t send_at_once(const std::vector<schema::CatalogReportRequest>& requests) {
+    size_t taken = 0;
+    io::Scope senders(c.loop);
+    for (const schema::CatalogReportRequest& request : requests) senders.spawn(send(request, taken));
+    c.run(senders.join());
+    return taken;
+  }
+
   TestCluster c;
   std::string node, alloc;
 };
+
+TEST_F(ServicesOfCluster, ReportsThatArriveDuringACommitShareTheNextEntry) {
+  std::vector<schema::CatalogReportRequest> reports;
+  for (int i = 1; i <= 50; ++i) reports.push_back(outside_report(std::to_string(i), i));
+  const size_t before = c.log.entries.size();
+
+  EXPECT_EQ(send_at_once(reports), 50U);
+  EXPECT_EQ(c.log.entries.size(), before + 2);
+  for (int i = 1; i <= 50; ++i) EXPECT_EQ(stored_port(std::to_string(i)), i);
+
+  EXPECT_EQ(send_at_once(reports), 50U);
+  EXPECT_EQ(c.log.entries.size(), before + 2);
+}
+
+TEST_F(ServicesOfCluster, TheLastReportCountsAlsoIfItSaysWhatWasStoredBefore) {
+  c.call<Method::kCatalogReport>(outside_report("a", 1));
+
+  EXPECT_EQ(send_at_once({outside_report("a", 2), outside_report("a", 3), outside_report("a", 1)}), 3U);
+  EXPECT_EQ(stored_port("a"), 1);
+}
+
+TEST_F(ServicesOfCluster, ReportsThatExceedAnEntryTogetherAreAllStored) {
+  std::vector<schema::CatalogReportRequest> reports;
+  for (int i = 1; i <= 50; ++i) reports.push_back(outside_report(std::to_string(i), i, 100 << 10));
+
+  EXPECT_EQ(send_at_once(reports), 50U);
+  EXPECT_EQ(stored_port("50"), 50);
+}
+
+TEST_F(ServicesOfCluster, EachReportOfAFailedEntryIsRefused) {
+  c.log.room = c.log.entries.size() + 1;
+  EXPECT_EQ(send_at_once({outside_report("a", 1), outside_report("b", 2), outside_report("c", 3)}), 1U);
+
+  c.log.room = SIZE_MAX;
+  EXPECT_EQ(send_at_once({outside_report("b", 2), outside_report("c", 3)}), 2U);
+  EXPECT_EQ(stored_port("c"), 3);
+}
 
 TEST_F(ServicesOfCluster, AnEndpointEndsWithItsAllocationWithoutAWordFromItsNode) {
   c.call<Method::kCatalogReport>(report_of(node));
