@@ -136,15 +136,11 @@ class JobExamination {
     const bool reported = view.modify_index() != view.create_index();
     if (!reported || view.client_status() == ClientStatus::kUnknown) return;
 
-    const auto services = snapshot_.item(tables::kServices, view.id().text());
-    const bool serves = services && view.client_status() == ClientStatus::kRunning;
-    const uint64_t changed_at = std::max(view.modify_index(), services ? services->modify_index() : 0);
-    if (serves) ++serving_[std::string(view.task_group())];
-    if (changed_at <= history_.index && !history_.suspects.contains(view.id())) return;
+    if (view.modify_index() <= history_.index && !history_.suspects.contains(view.id())) return;
 
     const schema::Allocation alloc = state::alloc_with_carried_scores(view);
     const bool tasks_fail = examine_tasks(alloc);
-    const bool checks_fail = serves && examine_checks(alloc);
+    const bool checks_fail = view.client_status() == ClientStatus::kRunning && examine_checks(alloc);
     const bool download_fails = examine_download(alloc);
     if (tasks_fail || checks_fail || download_fails) suspects_.insert(view.id());
   }
@@ -276,6 +272,14 @@ class JobExamination {
     return !names.empty();
   }
 
+  // It reads a row for each allocation, which a job without a failing service is spared.
+  void count_serving() {
+    for (const AllocView& alloc : allocs_) {
+      const bool runs = !alloc.terminal() && alloc.client_status() == ClientStatus::kRunning;
+      if (runs && snapshot_.item(tables::kServices, alloc.id().text())) ++serving_[std::string(alloc.task_group())];
+    }
+  }
+
   int64_t instances_of(const std::string& name, const FailingService& failing) const {
     const auto declares = [&](const auto& owner) {
       return std::ranges::contains(owner.services(), name, &schema::Service::name);
@@ -290,6 +294,7 @@ class JobExamination {
   }
 
   void add_services() {
+    if (!failing_.empty()) count_serving();
     for (const auto& [name, failing] : failing_) {
       const int64_t total = instances_of(name, failing);
       const bool was_down = history_.active.contains(out_.id_of(kServiceDown, name));

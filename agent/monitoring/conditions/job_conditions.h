@@ -12,7 +12,7 @@ namespace steppe::conditions {
 // What the last examination of a job leaves for the next one.
 struct JobHistory {
   uint64_t index = 0;  // an allocation that was fine then, and has not changed since, is not decoded again
-  std::set<AllocId> suspects;  // the others
+  std::set<AllocId> suspects;  // the others. The caller adds those whose services have changed.
   std::set<std::string> active;  // ids of the job's conditions; set by the caller
   rights::Acls acls = rights::Acls::kOff;  // is set by the caller too
 };

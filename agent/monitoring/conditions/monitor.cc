@@ -99,6 +99,13 @@ io::Task<Result<>> Monitor::mark_changes(server::DutyPass& pass) {
     for (const schema::Home& home : tables::kHomesByUser.list(snapshot, job.key()))
       mark_job(snapshot, job.space, volumes::owner_of(home));
   }
+  for (const std::string& id : changes.keys(tables::kServices)) {
+    STEPPE_CO_TRY_VOID(co_await pass.yield());
+    const state::Snapshot snapshot = core_.store.snapshot();
+    const auto alloc = snapshot.alloc(AllocId::parse(id).value_or(AllocId()));
+    const auto history = alloc ? histories_.find(Subject::job(alloc->ns(), alloc->job_id())) : histories_.end();
+    if (history != histories_.end()) history->second.suspects.insert(alloc->id());
+  }
   for (const NodeId& node : changes.nodes) {
     STEPPE_CO_TRY_VOID(co_await pass.yield());
     mark_node(core_.store.snapshot(), node, changes);

@@ -4,6 +4,7 @@
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/backups.pb.h"
 #include "agent/schema/profile.pb.h"
+#include "agent/schema/rows_read.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/snapshots/backup_state.h"
 #include "agent/state/tables/tables.h"
@@ -33,6 +34,30 @@ TEST_F(Conditions, AServiceIsDownWhenItsLastInstanceFails) {
   for (const std::string& alloc : allocs) report_check(alloc, "passing");
   pass(1s);
   EXPECT_EQ(account(), "");
+}
+
+TEST_F(Conditions, ServicesThatHaveNotChangedAreNotReadAgain) {
+  const auto allocs = deploy("shop", 8);
+  const auto rows_of_second_look = [this] {
+    JobHistory history;
+    const auto look = [&] {
+      examine_job(cluster.snapshot(), Subject::job("default", "shop"), cluster.loop.wall(), history);
+    };
+    look();
+    const uint64_t before = schema::rows_read;
+    look();
+    return schema::rows_read - before;
+  };
+
+  report_check(allocs[0], "passing");
+  const uint64_t with_one = rows_of_second_look();
+  for (const std::string& alloc : allocs) report_check(alloc, "passing");
+  EXPECT_EQ(rows_of_second_look(), with_one);
+
+  pass(20s);
+  report_check(allocs[3], "critical");
+  pass(20s);
+  EXPECT_TRUE(account().starts_with("check-failing: Service \"web\" fails on 1 of 8")) << account();
 }
 
 TEST_F(Conditions, AnElectionKeepsTheStart) {
