@@ -97,11 +97,15 @@ EVP_PKEY* key_of_jwk(const schema::Value& jwk) {
   return EVP_PKEY_fromdata(maker.get(), &key, EVP_PKEY_PUBLIC_KEY, parameters.get()) == 1 ? key : nullptr;
 }
 
-Result<schema::Value> object_of_part(std::string_view part) {
-  const Result<std::string> json = unbase64_url(part);
+Result<std::string> json_of_part(std::string_view part) {
+  Result<std::string> json = unbase64_url(part);
+  if (!json.ok()) return Error(Code::kDenied, "it is no JWT");
+  return json;
+}
+
+Result<schema::Value> object_of_json(std::string_view json) {
   schema::Value value;
-  if (!json.ok() || !schema::read_json(*json, &value).ok() || !value.has_object())
-    return Error(Code::kDenied, "it is no JWT");
+  if (!schema::read_json(json, &value).ok() || !value.has_object()) return Error(Code::kDenied, "it is no JWT");
   return value;
 }
 
@@ -143,9 +147,16 @@ bool is_signing_algorithm(std::string_view name) { return std::ranges::contains(
 
 Result<schema::Value> signed_claims(std::string_view token, std::span<const PublicKey> keys,
                                     std::span<const std::string> algorithms) {
+  STEPPE_TRY(const std::string payload, signed_payload(token, keys, algorithms));
+  return object_of_json(payload);
+}
+
+Result<std::string> signed_payload(std::string_view token, std::span<const PublicKey> keys,
+                                   std::span<const std::string> algorithms) {
   const std::vector<std::string_view> parts = split(token, '.');
   if (token.size() > kLongestJwt || parts.size() != 3) return Error(Code::kDenied, "it is no JWT");
-  STEPPE_TRY(const schema::Value header, object_of_part(parts[0]));
+  STEPPE_TRY(const std::string header_json, json_of_part(parts[0]));
+  STEPPE_TRY(const schema::Value header, object_of_json(header_json));
   const std::string& name = member(header, "alg").text();
   const auto* algorithm = std::ranges::find(kAlgorithms, name, &Algorithm::name);
   if (algorithm == std::end(kAlgorithms) || !std::ranges::contains(algorithms, name))
@@ -156,7 +167,7 @@ Result<schema::Value> signed_claims(std::string_view token, std::span<const Publ
   for (const PublicKey& key : keys) {
     if (!key.id.empty() && !key_id.empty() && key.id != key_id) continue;
     if (has_signed(key.key.get(), *algorithm, token.substr(0, token.rfind('.')), signature))
-      return object_of_part(parts[1]);
+      return json_of_part(parts[1]);
   }
   return Error(Code::kDenied, "none of the method's keys signed it");
 }

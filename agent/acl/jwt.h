@@ -29,6 +29,9 @@ bool is_signing_algorithm(std::string_view name);
 // The claims, an object, of a token that one of `keys` signed by one of `algorithms`; else kDenied. No claim is looked at.
 Result<schema::Value> signed_claims(std::string_view token, std::span<const PublicKey> keys,
                                     std::span<const std::string> algorithms);
+// The same before it is parsed, for a caller that has a type for the claims.
+Result<std::string> signed_payload(std::string_view token, std::span<const PublicKey> keys,
+                                   std::span<const std::string> algorithms);
 
 // A member of a JSON object; a null value where there is none.
 const schema::Value& member(const schema::Value& object, std::string_view name);

@@ -53,17 +53,17 @@ Result<std::string> unhex(std::string_view text) {
 }
 
 std::string base64(ByteView bytes) {
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (size_t i = 0; i < bytes.size(); i += 3) {
+  std::string out((bytes.size() + 2) / 3 * 4, '=');
+  char* at = out.data();
+  for (size_t i = 0; i < bytes.size(); i += 3, at += 4) {
     const size_t left = bytes.size() - i;
     uint32_t word = std::to_integer<uint32_t>(bytes[i]) << 16;
     if (left > 1) word |= std::to_integer<uint32_t>(bytes[i + 1]) << 8;
     if (left > 2) word |= std::to_integer<uint32_t>(bytes[i + 2]);
-    out.push_back(kBase64[word >> 18]);
-    out.push_back(kBase64[word >> 12 & 63]);
-    out.push_back(left > 1 ? kBase64[word >> 6 & 63] : '=');
-    out.push_back(left > 2 ? kBase64[word & 63] : '=');
+    at[0] = kBase64[word >> 18];
+    at[1] = kBase64[word >> 12 & 63];
+    if (left > 1) at[2] = kBase64[word >> 6 & 63];
+    if (left > 2) at[3] = kBase64[word & 63];
   }
   return out;
 }
@@ -100,7 +100,7 @@ std::string url_base64(ByteView bytes) {
 }
 
 Result<std::string> unbase64_url(std::string_view text) {
-  if (text.find_first_of("+/=") != std::string_view::npos) return Error(Code::kInvalid, "not base64 as URLs have it");
+  if (text.contains('+') || text.contains('/') || text.contains('=')) return Error(Code::kInvalid, "not base64 as URLs have it");
   std::string out(text);
   std::ranges::replace(out, '-', '+');
   std::ranges::replace(out, '_', '/');

@@ -135,9 +135,10 @@ Result<schema::ItemWrite> Keyring::seal_item(std::string_view kind, std::string_
 Result<Keyring::Opened> Keyring::open_item(std::string_view kind, const state::ItemView& item) {
   std::optional<schema::SealedItem> sealed = Envelopes::decode(item);
   if (!sealed) return Error(Code::kCorrupt, std::format("{} {} does not decode", kind, item.id()));
-  STEPPE_TRY(Secret secret,
-             open(sealed->sealed(), place_of(kind, item.id())).wrap(std::format("{} {}", kind, item.id())));
-  return Opened{.shown = std::move(*sealed->mutable_shown()), .secret = std::move(secret)};
+
+  Result<Secret> secret = open(sealed->sealed(), place_of(kind, item.id()));
+  if (!secret.ok()) return std::move(secret).error().wrap(std::format("{} {}", kind, item.id()));
+  return Opened{.shown = std::move(*sealed->mutable_shown()), .secret = *std::move(secret)};
 }
 
 Result<Keyring::Signing> Keyring::signing_key(std::string_view key_id) {

@@ -5,6 +5,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
+#include <map>
 #include <memory>
 
 #include "agent/acl/jwt.h"
@@ -22,6 +23,7 @@ constexpr std::string_view kRsaIdEnd = "-rsa";
 constexpr size_t kLongestRsaHeader = 256;
 
 using RsaKey = std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)>;
+using RsaContext = std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)>;
 
 unsigned char* octets_of(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
 const unsigned char* octets_of(const std::string& text) { return reinterpret_cast<const unsigned char*>(text.data()); }
@@ -31,16 +33,24 @@ Error rsa_failed(std::string what) {
   return {Code::kIo, std::move(what)};
 }
 
-Result<std::string> rsa_signature(EVP_PKEY* key, const std::string& text) {
-  const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> digest(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+// Signs by a copy of `prepared`, which several threads may read at once.
+Result<std::string> rsa_signature(const EVP_MD_CTX& prepared, const std::string& text) {
+  const RsaContext context(EVP_MD_CTX_new(), EVP_MD_CTX_free);
   std::string signature(kRsaBits / 8, '\0');
   size_t size = signature.size();
-  if (key == nullptr || digest == nullptr ||
-      EVP_DigestSignInit(digest.get(), nullptr, EVP_sha256(), nullptr, key) != 1 ||
-      EVP_DigestSign(digest.get(), octets_of(signature), &size, octets_of(text), text.size()) != 1) {
+  if (context == nullptr || EVP_MD_CTX_copy_ex(context.get(), &prepared) != 1 ||
+      EVP_DigestSign(context.get(), octets_of(signature), &size, octets_of(text), text.size()) != 1) {
     return rsa_failed("signing by the RSA half of the root key failed");
   }
   return signature;
+}
+
+std::string rsa_header(const RootKey& key) {
+  schema::TokenHeader header;
+  header.set_alg(std::string(kRsaAlgorithm));
+  header.set_kid(key.id + std::string(kRsaIdEnd));
+  header.set_typ("JWT");
+  return url_base64(as_bytes(schema::write_json(header)));
 }
 
 // Empty where the token has none that reads.
@@ -49,6 +59,21 @@ schema::TokenHeader header_of_token(std::string_view token) {
   schema::TokenHeader header;
   if (!json.ok() || !schema::read_json(*json, &header).ok()) header.Clear();
   return header;
+}
+
+// Parsing a key and preparing its modulus cost more than a verification, so each thread keeps the last few. Only the
+// state says whether a key counts: this is asked for those that it has.
+Result<acl::PublicKey> parsed_public_half(const RootKey& key) {
+  constexpr size_t kMaxKept = 8;
+  thread_local std::map<std::string, acl::PublicKey> kept;
+  const std::string name = key.id + key.record.rsa_modulus();
+  if (const auto known = kept.find(name); known != kept.end()) return known->second;
+
+  schema::JsonWebKeySet set;
+  *set.add_keys() = rsa_web_key(key);
+  STEPPE_TRY(const std::vector<acl::PublicKey> keys, acl::keys_of_jwks(schema::write_json(set)));
+  if (kept.size() == kMaxKept) kept.clear();
+  return kept[name] = keys.front();
 }
 
 }  // namespace
@@ -80,6 +105,11 @@ schema::JsonWebKey rsa_web_key(const RootKey& key) {
   return shown;
 }
 
+struct RsaSigner::Prepared {
+  std::string key_id, modulus, header;
+  RsaContext context;
+};
+
 Result<> RsaSigner::use_active_key(Keyring& keyring) {
   const std::optional<RootKey> key = keyring.active();
   if (!key || key->record.rsa_modulus().empty()) {
@@ -88,27 +118,27 @@ Result<> RsaSigner::use_active_key(Keyring& keyring) {
         "the active root key has no RSA half yet: try again. The leader makes it; in a cluster that was founded "
         "with EdDSA, only if its configuration has server.identity_algorithm = \"RS256\" too");
   }
+  if (key_ != nullptr && key->id == key_->key_id && key->record.rsa_modulus() == key_->modulus) return {};
+
   STEPPE_TRY(const Secret private_key, keyring.rsa_half(*key));
-  if (key->id == key_id_ && key->record.rsa_modulus() == modulus_) return {};
-
   const unsigned char* der = octets_of(private_key.reveal());
-  RsaKey parsed(d2i_PrivateKey(EVP_PKEY_RSA, nullptr, &der, std::ssize(private_key.reveal())), EVP_PKEY_free);
-  if (parsed == nullptr) return rsa_failed("the RSA half of the root key cannot be read");
+  const RsaKey parsed(d2i_PrivateKey(EVP_PKEY_RSA, nullptr, &der, std::ssize(private_key.reveal())), EVP_PKEY_free);
+  RsaContext context(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+  if (parsed == nullptr || context == nullptr ||
+      EVP_DigestSignInit(context.get(), nullptr, EVP_sha256(), nullptr, parsed.get()) != 1) {
+    return rsa_failed("the RSA half of the root key cannot be read");
+  }
+  EVP_MD_CTX_set_flags(context.get(), EVP_MD_CTX_FLAG_FINALISE);  // Each copy signs once, and need not be copied again.
 
-  key_ = std::move(parsed);
-  key_id_ = key->id;
-  modulus_ = key->record.rsa_modulus();
+  key_ = std::make_shared<const Prepared>(key->id, key->record.rsa_modulus(), rsa_header(*key), std::move(context));
   return {};
 }
 
 Result<std::string> RsaSigner::sign(const google::protobuf::Message& claims) const {
-  schema::TokenHeader header;
-  header.set_alg(std::string(kRsaAlgorithm));
-  header.set_kid(key_id_ + std::string(kRsaIdEnd));
-  header.set_typ("JWT");
-  const std::string token =
-      url_base64(as_bytes(schema::write_json(header))) + "." + url_base64(as_bytes(schema::write_json(claims)));
-  STEPPE_TRY(const std::string signature, rsa_signature(key_.get(), token));
+  if (key_ == nullptr) return Error(Code::kUnavailable, "no RSA key was chosen");
+
+  const std::string token = key_->header + "." + url_base64(as_bytes(schema::write_json(claims)));
+  STEPPE_TRY(const std::string signature, rsa_signature(*key_->context, token));
   return token + "." + url_base64(as_bytes(signature));
 }
 
@@ -120,12 +150,11 @@ Result<> verify_rsa_token(const state::Snapshot& snapshot, std::string_view toke
   if (!key.id.ends_with(kRsaIdEnd)) return foreign();
   key.id.resize(key.id.size() - kRsaIdEnd.size());
   if (!tables::kRootKeys.read(snapshot, key.id, key.record) || key.record.rsa_modulus().empty()) return foreign();
-  schema::JsonWebKeySet set;
-  *set.add_keys() = rsa_web_key(key);
-  STEPPE_TRY(const std::vector<acl::PublicKey> keys, acl::keys_of_jwks(schema::write_json(set)));
+
+  STEPPE_TRY(const acl::PublicKey public_half, parsed_public_half(key));
   const std::string algorithm(kRsaAlgorithm);
-  const Result<schema::Value> said = acl::signed_claims(token, keys, {&algorithm, 1});
-  if (!said.ok() || !schema::read_json(schema::write_json(*said), &claims).ok()) return foreign();
+  const Result<std::string> payload = acl::signed_payload(token, {&public_half, 1}, {&algorithm, 1});
+  if (!payload.ok() || !schema::read_json(*payload, &claims).ok()) return foreign();
   return {};
 }
 

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <openssl/types.h>
-
 #include <memory>
 #include <string>
 #include <string_view>
@@ -38,8 +36,8 @@ class RsaSigner {
   Result<std::string> sign(const google::protobuf::Message& claims) const;
 
  private:
-  std::string key_id_, modulus_;
-  std::shared_ptr<EVP_PKEY> key_;
+  struct Prepared;
+  std::shared_ptr<const Prepared> key_;
 };
 
 // By its header alone.

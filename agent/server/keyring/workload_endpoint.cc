@@ -22,17 +22,65 @@ using endpoint::Outcome;
 namespace {
 
 constexpr int kMostIdentitiesAtOnce = 64;
+constexpr size_t kRsaThreads = 4, kRsaBatch = 16;
+
+struct AskedIdentity {
+  schema::WorkloadClaims claims;
+  bool for_others = false;
+};
+
+// Neither the snapshot nor the decoded job is held while the signatures wait for a thread.
+Outcome<std::vector<AskedIdentity>> asked_identities(Core& core, const AllocId& id,
+                                                     const schema::SignIdentitiesRequest& request) {
+  const state::Snapshot snapshot = core.store.snapshot();
+  const auto alloc = snapshot.alloc(id);
+  const auto node = alloc ? snapshot.node(alloc->node_id()) : std::nullopt;
+  if (!node || !node->proves(request.secret_id())) return endpoint::permission_denied();
+  if (alloc->client_terminal()) return endpoint::bad_request("the allocation has ended");
+
+  const WorkloadSigning signing{core.settings.region, core.settings.oidc_issuer, core.loop.wall(),
+                                core.settings.vault_identity};
+  const schema::Job job = alloc->job().decode();
+  std::vector<AskedIdentity> identities;
+  for (const std::string& name : request.names()) {
+    STEPPE_TRY(schema::WorkloadClaims claims,
+               workload_claims(*core.keyring, snapshot, *alloc, job, request.task(), name, signing));
+    identities.push_back({std::move(claims), is_for_others(job, alloc->task_group(), request.task(), name)});
+  }
+  return identities;
+}
 
 }  // namespace
 
-// RSA runs on the pool: when thousands of nodes ask at once, it would keep the loop from consensus for seconds.
+struct WorkloadEndpoint::RsaOrder {
+  RsaSigner signer;
+  const google::protobuf::Message& claims;
+  Result<std::string> token = std::string();
+};
+
+WorkloadEndpoint::WorkloadEndpoint(Core& core)
+    : core_(core),
+      signing_(core.loop, 2 * kRsaThreads * kRsaBatch),
+      rsa_orders_(core.loop, {kRsaThreads, kRsaBatch}, std::bind_front(&WorkloadEndpoint::sign_on_pool, this)) {}
+
+// RSA runs on the pool: when thousands of nodes ask at once, it would keep the loop from consensus for seconds. Waking
+// a thread and the loop costs a tenth of a signature, so those that wait go together.
+io::Task<void> WorkloadEndpoint::sign_on_pool(std::span<RsaOrder* const> orders) {
+  auto work = [orders] {
+    for (RsaOrder* order : orders) order->token = order->signer.sign(order->claims);
+    return Result<>();
+  };
+  (void)co_await io::run_blocking(core_.loop, std::move(work));
+}
+
 io::Task<Result<std::string>> WorkloadEndpoint::sign_claims(const google::protobuf::Message& claims, bool for_others) {
   if (!for_others) co_return sign_own_token(*core_.keyring, claims);
   if (!signs_by_rsa(core_)) co_return sign_token(*core_.keyring, claims);
 
   STEPPE_CO_TRY_VOID(rsa_.use_active_key(*core_.keyring));
-  auto work = [signer = rsa_, &claims] { return signer.sign(claims); };
-  co_return co_await io::run_blocking(core_.loop, std::move(work));
+  RsaOrder order{rsa_, claims};
+  co_await rsa_orders_.run(order);
+  co_return std::move(order.token);
 }
 
 io::Task<Outcome<>> WorkloadEndpoint::sign(const schema::SignIdentitiesRequest& request, const Call& call,
@@ -41,21 +89,11 @@ io::Task<Outcome<>> WorkloadEndpoint::sign(const schema::SignIdentitiesRequest& 
   STEPPE_CO_TRY(const Uuid id, parse_id("alloc", request.alloc_id()));
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await signing_.take(call.deadline()));
 
-  const state::Snapshot snapshot = core_.store.snapshot();
-  const auto alloc = snapshot.alloc(AllocId(id));
-  const auto node = alloc ? snapshot.node(alloc->node_id()) : std::nullopt;
-  if (!node || !node->proves(request.secret_id())) co_return endpoint::permission_denied();
-  if (alloc->client_terminal()) co_return endpoint::bad_request("the allocation has ended");
-  const WorkloadSigning signing{core_.settings.region, core_.settings.oidc_issuer, core_.loop.wall(),
-                                core_.settings.vault_identity};
-  const schema::Job job = alloc->job().decode();
-  for (const std::string& name : request.names()) {
-    STEPPE_CO_TRY(const schema::WorkloadClaims claims,
-                  workload_claims(*core_.keyring, snapshot, *alloc, job, request.task(), name, signing));
-    const bool for_others = is_for_others(job, alloc->task_group(), request.task(), name);
+  set_meta(core_, core_.store.snapshot().index(), reply.mutable_meta());
+  STEPPE_CO_TRY(const std::vector<AskedIdentity> identities, asked_identities(core_, AllocId(id), request));
+  for (const auto& [claims, for_others] : identities) {
     STEPPE_CO_TRY(*reply.add_tokens(), co_await sign_claims(claims, for_others));
   }
-  set_meta(core_, snapshot.index(), reply.mutable_meta());
   co_return Outcome<>();
 }
 

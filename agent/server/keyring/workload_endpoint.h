@@ -1,6 +1,7 @@
 #pragma once
 
 #include "agent/endpoint/dispatcher.h"
+#include "agent/server/core/batcher.h"
 #include "agent/server/core/core.h"
 #include "agent/server/keyring/rsa_tokens.h"
 #include "init/io/wait.h"
@@ -10,7 +11,7 @@ namespace steppe::server {
 // Signs workload identities for nodes, and shows everybody what verifies them.
 class WorkloadEndpoint {
  public:
-  explicit WorkloadEndpoint(Core& core) : core_(core) {}
+  explicit WorkloadEndpoint(Core& core);
   void add_methods(endpoint::Dispatcher& dispatcher);
 
  private:
@@ -23,10 +24,12 @@ class WorkloadEndpoint {
   Done discovery(schema::OpenIdConfigurationReply& reply);
   io::Task<Result<std::string>> sign_claims(const google::protobuf::Message& claims, bool for_others);
 
-  static constexpr size_t kSigningAtOnce = 4;
+  struct RsaOrder;
+  io::Task<void> sign_on_pool(std::span<RsaOrder* const> orders);
 
   Core& core_;
-  io::Permits signing_{core_.loop, kSigningAtOnce};
+  io::Permits signing_;
+  Batcher<RsaOrder> rsa_orders_;
   RsaSigner rsa_;
 };
 

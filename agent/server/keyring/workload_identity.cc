@@ -61,15 +61,15 @@ ClaimValues claim_values(const state::Snapshot& snapshot, const state::AllocView
   return values;
 }
 
-void add_claims_of_namespace(const state::Snapshot& snapshot, const ClaimValues& values,
-                             const schema::WorkloadIdentity& identity, schema::WorkloadClaims& claims) {
+void add_claims_of_namespace(const state::Snapshot& snapshot, const schema::WorkloadIdentity& identity,
+                             schema::WorkloadClaims& claims) {
   const auto space = find_namespace(snapshot, claims.namespace_());
   if (!space) return;
   auto& extra = *claims.mutable_extra_claims();
   for (const auto& [key, text] : space->optional_extra_claims()) {
-    if (std::ranges::contains(identity.extra_claims(), key)) extra[key] = fill_claim(text, values);
+    if (std::ranges::contains(identity.extra_claims(), key)) extra[key] = text;
   }
-  for (const auto& [key, text] : space->required_extra_claims()) extra[key] = fill_claim(text, values);
+  for (const auto& [key, text] : space->required_extra_claims()) extra[key] = text;
 }
 
 constexpr std::string_view kVaultIdentity = "vault_default";
@@ -143,11 +143,15 @@ Result<schema::WorkloadClaims> workload_claims(Keyring& keyring, const state::Sn
   claims.set_nbf(claims.iat());
   if (lasts) claims.set_exp(claims.iat() + (identity->ttl() - 1) / kNsPerTokenSecond + 1);
   claims.set_jti(std::format("{}:{}:{}:{}", claims.allocation_id(), task, name, issued));
-  const ClaimValues values = claim_values(snapshot, alloc, job, claims);
+
   for (const auto& [claim, text] : signing.vault.extra_claims) {
-    if (name == kVaultIdentity) (*claims.mutable_extra_claims())[claim] = fill_claim(text, values);
+    if (name == kVaultIdentity) (*claims.mutable_extra_claims())[claim] = text;
   }
-  add_claims_of_namespace(snapshot, values, *identity, claims);
+  add_claims_of_namespace(snapshot, *identity, claims);
+  if (claims.extra_claims().empty()) return claims;
+
+  const ClaimValues values = claim_values(snapshot, alloc, job, claims);
+  for (auto& [claim, text] : *claims.mutable_extra_claims()) text = fill_claim(text, values);
   return claims;
 }
 

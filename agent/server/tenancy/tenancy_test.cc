@@ -387,7 +387,8 @@ io::Task<void> expect_timers_during_burst(TestCluster& c, const schema::SignIden
   io::Scope calls(c.loop);
   for (int i = 0; i < kBurst; ++i) calls.spawn(count_signed(c, request, answers));
 
-  (void)co_await io::sleep_for(c.loop, 1ms, {});
+  // Work on the loop takes no simulated time, and a turn on the pool at least this.
+  (void)co_await io::sleep_for(c.loop, 1us, {});
   EXPECT_LT(answers, kBurst) << "a timer, such as Raft's, waited for every signature";
   co_await calls.join();
   EXPECT_EQ(answers, kBurst);
