@@ -14,6 +14,7 @@ namespace steppe::http {
 namespace {
 
 constexpr size_t kFirstRead = 1000;  // holds most requests; what an idle connection costs
+constexpr size_t kUsualHead = 400;  // of an answer
 constexpr size_t kLaterReads = 16 << 10;
 constexpr size_t kUpload = 16 << 10;  // a longer request counts against the share of its address
 constexpr size_t kSendSlice = 120 << 10;  // of a long body; between two, other connections have their turn
@@ -324,7 +325,10 @@ class Server::Connection final : public ResponseWriter {
   }
 
   std::string start_line(int status, const Headers& headers) const {
-    std::string head = std::format("HTTP/1.1 {} {}\r\nDate: {}\r\n", status, reason_phrase(status), server_.date());
+    std::string head;
+    head.reserve(kUsualHead);
+    head.append("HTTP/1.1 ").append(std::to_string(status)).append(" ").append(reason_phrase(status));
+    head.append("\r\nDate: ").append(server_.date()).append("\r\n");
     for (const auto& [key, value] : server_.options_.extra_headers) head.append(key).append(": ").append(value).append("\r\n");
     for (const auto& [key, value] : headers) head.append(key).append(": ").append(value).append("\r\n");
     if (!keep_alive_) head.append("Connection: close\r\n");

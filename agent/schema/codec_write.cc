@@ -15,6 +15,8 @@ namespace {
 
 using namespace shape;
 
+constexpr size_t kFirstRoom = 1024;
+
 class Encoder {
  public:
   Encoder(json::Writer& writer, const WriteOptions& options)
@@ -244,6 +246,7 @@ void write_json(const google::protobuf::Message& message, json::Writer* writer, 
 std::string write_field_json(const google::protobuf::Message& message, const google::protobuf::FieldDescriptor& field,
                              const WriteOptions& options) {
   std::string out;
+  out.reserve(kFirstRoom);
   json::Writer writer(&out, options.style);
   for (const FieldShape& shape : shape_of(message.GetDescriptor()).fields) {
     if (shape.field == &field && shape.via == nullptr) Encoder(writer, options).content(message, *message.GetReflection(), shape);
@@ -254,7 +257,7 @@ std::string write_field_json(const google::protobuf::Message& message, const goo
 
 std::string write_json(const google::protobuf::Message& message, const WriteOptions& options) {
   std::string out;
-  out.reserve(1024);
+  out.reserve(kFirstRoom);
   json::Writer writer(&out, options.style);
   write_json(message, &writer, options);
   return out;

@@ -23,6 +23,12 @@ struct FreeContext {
 };
 using Context = std::unique_ptr<EVP_CIPHER_CTX, FreeContext>;
 
+// With EVP_aes_256_gcm(), OpenSSL would search its providers by name at each use.
+const EVP_CIPHER* aes_gcm() {
+  static const EVP_CIPHER* const kFetched = EVP_CIPHER_fetch(nullptr, "AES-256-GCM", nullptr);
+  return kFetched;
+}
+
 const unsigned char* bytes_of(std::string_view text) { return reinterpret_cast<const unsigned char*>(text.data()); }
 unsigned char* room_in(std::string& text, size_t at) { return reinterpret_cast<unsigned char*>(text.data()) + at; }
 
@@ -38,7 +44,7 @@ Result<std::string> encrypt(const Secret& key, Rng& rng, std::string_view text, 
   int last = 0;
   const bool good =
       context != nullptr &&
-      EVP_EncryptInit_ex(context.get(), EVP_aes_256_gcm(), nullptr, bytes_of(key.reveal()), bytes_of(out)) == 1 &&
+      EVP_EncryptInit_ex(context.get(), aes_gcm(), nullptr, bytes_of(key.reveal()), bytes_of(out)) == 1 &&
       EVP_EncryptUpdate(context.get(), nullptr, &done, bytes_of(bound_to), static_cast<int>(bound_to.size())) == 1 &&
       EVP_EncryptUpdate(context.get(), room_in(out, kNonceBytes), &done, bytes_of(text),
                         static_cast<int>(text.size())) == 1 &&
@@ -50,8 +56,8 @@ Result<std::string> encrypt(const Secret& key, Rng& rng, std::string_view text, 
 
 Result<Secret> decrypt(const Secret& key, std::string_view encrypted, std::string_view bound_to) {
   STEPPE_ASSERT(key.reveal().size() == kKeyBytes);
-  const Error refused(Code::kDenied, "it was not encrypted by this key, or was changed since");
-  if (encrypted.size() < kNonceBytes + kTagBytes || encrypted.size() > kLargestText) return refused;
+  const auto refused = [] { return Error(Code::kDenied, "it was not encrypted by this key, or was changed since"); };
+  if (encrypted.size() < kNonceBytes + kTagBytes || encrypted.size() > kLargestText) return refused();
   const std::string_view text = encrypted.substr(kNonceBytes, encrypted.size() - kNonceBytes - kTagBytes);
   std::string tag(encrypted.substr(encrypted.size() - kTagBytes));
   std::string out(text.size(), '\0');
@@ -59,13 +65,13 @@ Result<Secret> decrypt(const Secret& key, std::string_view encrypted, std::strin
   int done = 0;
   const bool good =
       context != nullptr &&
-      EVP_DecryptInit_ex(context.get(), EVP_aes_256_gcm(), nullptr, bytes_of(key.reveal()), bytes_of(encrypted)) == 1 &&
+      EVP_DecryptInit_ex(context.get(), aes_gcm(), nullptr, bytes_of(key.reveal()), bytes_of(encrypted)) == 1 &&
       EVP_DecryptUpdate(context.get(), nullptr, &done, bytes_of(bound_to), static_cast<int>(bound_to.size())) == 1 &&
       EVP_DecryptUpdate(context.get(), room_in(out, 0), &done, bytes_of(text), static_cast<int>(text.size())) == 1 &&
       EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_GCM_SET_TAG, kTagBytes, tag.data()) == 1 &&
       EVP_DecryptFinal_ex(context.get(), room_in(out, text.size()), &done) == 1;
   Secret opened(std::move(out));
-  if (!good) return refused;
+  if (!good) return refused();
   return opened;
 }
 
