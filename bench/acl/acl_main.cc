@@ -1,41 +1,28 @@
 // Fills a server's state with 10,000 policies and 100,000 tokens, and compares the heap that they take with their bytes as
-// the API shows them. Then times what the dispatcher does for a request with a token that it has seen before.
+// the API shows them. Then times what the dispatcher does for a request with a token that it has seen before,
+// and workload identities.
 #include <malloc.h>
 
 #include <ctime>
 #include <format>
 
 #include "agent/endpoint/dispatcher.h"
-#include "agent/lib/cipher/cipher.h"
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/codec.h"
 #include "agent/server/access/acl_records.h"
 #include "agent/state/tables/tables.h"
+#include "bench/acl/fill.h"
+#include "bench/acl/identities.h"
 #include "bench/report/goal.h"
 #include "init/base/assert.h"
 #include "tests/sim/sim_loop.h"
 
-namespace steppe {
+namespace steppe::bench {
 namespace {
 
 constexpr int kPolicies = 10'000, kTokens = 100'000, kAtOnce = 100, kInUse = 1000, kRequests = 200'000;
 
 size_t heap_bytes() { return mallinfo2().uordblks + mallinfo2().hblkhd; }
-
-void apply(server::Core& core, server::ItemBatch& batch) {
-  const uint64_t index = core.store.snapshot().index() + 1;
-  const bool applied = core.store.apply(index, schema::LOG_ITEMS, as_bytes(batch.command().SerializeAsString())).ok();
-  STEPPE_ASSERT(applied);
-  core.store.reclaim(SIZE_MAX);
-  batch = {};
-}
-
-void make_keys(server::Core& core) {
-  server::ItemBatch batch;
-  const std::string recovery = core.keyring->learn(cipher::random_key(core.rng)).value();
-  batch.add(core.keyring->new_root_key(recovery, server::root_key::kActive, core.loop.wall()).value());
-  apply(core, batch);
-}
 
 // Each gives the bytes of their JSON.
 size_t add_policies(server::Core& core) {
@@ -73,9 +60,8 @@ size_t add_tokens(server::Core& core, std::vector<endpoint::CallContext>& in_use
   return bytes;
 }
 
-bench::Goal memory_goal(const std::string& what, size_t heap, size_t bytes) {
-  bench::Goal goal =
-      bench::at_most(what + ", heap over JSON", static_cast<double>(heap) / static_cast<double>(bytes), 2);
+Goal memory_goal(const std::string& what, size_t heap, size_t bytes) {
+  Goal goal = at_most(what + ", heap over JSON", static_cast<double>(heap) / static_cast<double>(bytes), 2);
   goal.ours = std::format("{:.1f} MB", static_cast<double>(heap) / 1e6);
   goal.floor = std::format("{:.1f} MB", static_cast<double>(bytes) / 1e6);
   return goal;
@@ -115,10 +101,12 @@ bool run() {
     const double us = static_cast<double>(std::clock() - began) * 1e6 / CLOCKS_PER_SEC / count;
     goals.push_back({.name = what, .ours = std::format("{:.2f} us", us)});
   }
-  return bench::report("acl", goals);
+
+  std::ranges::move(identity_goals(), std::back_inserter(goals));
+  return report("acl", goals);
 }
 
 }  // namespace
-}  // namespace steppe
+}  // namespace steppe::bench
 
-int main() { return steppe::run() ? 0 : 1; }
+int main() { return steppe::bench::run() ? 0 : 1; }

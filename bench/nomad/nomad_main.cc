@@ -188,9 +188,10 @@ class Trial {
   void variable_beside_job() {
     api_.ask("PUT /v1/var/app/db", "",
              std::format(R"({{"Items": {{"user": "app", "key": "{}"}}}})", std::string(1000, 'k')));
+    constexpr std::string_view kVariable = "/v1/var/app/db", kJob = "/v1/job/idle-100";
     std::vector<double> variable, job;
     for (int round = 0; round < kReads; ++round) {
-      for (const auto& [path, times] : {std::pair{"/v1/var/app/db", &variable}, {"/v1/job/idle-100", &job}}) {
+      for (const auto& [path, times] : {std::pair{kVariable, &variable}, {kJob, &job}}) {
         const std::string line = std::format("GET {}?wait={}ms", path, 1 + round);
         const double begin = now_ms();
         api_.ask(line);
@@ -200,6 +201,18 @@ class Trial {
     add({"GET of a job", quantile(job), "ms"});
     add({"GET of a variable of 1 KB", quantile(variable), "ms"});
     add({"  of the job's time", quantile(variable) * 100 / quantile(job), "%", {.at_most = 100}});
+    add({"processor time of a job's GET", cost_of_get(kJob), "ms"});
+    add({"processor time of a variable's GET", cost_of_get(kVariable), "ms"});
+  }
+
+  double cost_of_get(std::string_view path) {
+    std::vector<double> costs;
+    for (int round = 0; round < kRounds; ++round) {
+      const double worked = server_.worked_ms();
+      for (int i = 1; i <= kReads; ++i) api_.ask(std::format("GET {}?wait={}ms", path, i));
+      costs.push_back((server_.worked_ms() - worked) / kReads);
+    }
+    return quantile(costs);
   }
 
   // Their waits differ by `step_ms`.

@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import NamedTuple
 
 from three_servers import ALLOCS_A_JOB, BIN, Cluster, Tasks, goal, group, require, until
 
@@ -91,8 +92,12 @@ def drain(cluster: Cluster, node: str, total: int) -> None:
     goal(what, f"{seconds:.1f} s")
 
 
-def place(cluster: Cluster, jobs: int, clients: int) -> float:
-    """Returns the allocations a second."""
+class Placed(NamedTuple):
+    rate: float  # allocations a second
+    cpu_seconds: float  # of the three servers, for each
+
+
+def place(cluster: Cluster, jobs: int, clients: int) -> Placed:
     total = jobs * ALLOCS_A_JOB
     began, worked = time.monotonic(), cluster.cpu_seconds()
     with ThreadPoolExecutor(4) as pool:
@@ -107,7 +112,7 @@ def place(cluster: Cluster, jobs: int, clients: int) -> float:
     goal(f"{kind}: {total:,} on {clients:,} clients in {seconds:.1f} s", f"{total / seconds:.0f}/s")
     goal("CPU time of the servers for each", f"{1e6 * cpu / total:.0f} us")
     goal("each server's peak memory, MiB", mebibytes(cluster, "VmHWM"))
-    return total / seconds
+    return Placed(total / seconds, cpu / total)
 
 
 def whole(cluster: Cluster, jobs: int, clients: int) -> None:
@@ -183,16 +188,28 @@ def unplaced(cluster: Cluster, thousands: int, _clients: int) -> None:
         goal(f"{count:,} unplaced groups: the leader's main thread", f"{worked:.2f} s")
 
 
+def bare_signature_seconds() -> float:
+    """CPU time of one RSA signature while all cores sign, since they are all busy in a run, too."""
+    words = ["openssl", "speed", "-mr", "-seconds", "2", "rsa2048"]
+    cores = os.sched_getaffinity(0)
+    signers = [subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) for _ in cores]
+    rates = [float(one.communicate()[0].partition(b"+F2:")[2].split(b":")[2]) for one in signers]
+    return len(rates) / sum(rates)
+
+
 def compare(network: str, jobs: int, clients: int) -> None:
-    rates = []
+    runs = []
     for secure, tasks in ((False, Tasks.APPS), (True, Tasks.APPS), (True, Tasks.HANDED_IDENTITY)):
         with Cluster(network, tasks=tasks) as cluster:
             start(cluster, clients, secure)
-            rates.append(place(cluster, jobs, clients))
+            runs.append(place(cluster, jobs, clients))
 
-    opened, secured, signed = rates
+    opened, secured, signed = (one.rate for one in runs)
     goal("the secure rate over the open one", f"{secured / opened:.2f}", ">= 0.8", secured >= 0.8 * opened)
     goal("the same with an RSA signature for each", f"{signed / opened:.2f}")
+
+    added, bare = runs[2].cpu_seconds - runs[1].cpu_seconds, bare_signature_seconds()
+    goal("CPU time that RS256 adds for each", f"{1e6 * added:.0f} us", peer=f"bare: {1e6 * bare:.0f} us")
 
 
 RUNS: dict[str, Callable[[Cluster, int, int], object]] = {
