@@ -2,6 +2,7 @@
 #include <format>
 #include <set>
 
+#include "agent/cli/compose/blocking_reads.h"
 #include "agent/cli/compose/commands.h"
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/local_project.h"
@@ -21,29 +22,31 @@
 namespace steppe::cli {
 namespace {
 
-// Those of services that the file no longer has go too.
-io::Task<Result<>> delete_variables(Context& context, std::string name) {
-  STEPPE_CO_TRY(const auto use, co_await item_use_of_project(context, name));
-  for (const auto& [path, items] : use) {
-    // Deleting a variable that is gone succeeds too.
-    STEPPE_CO_TRY(const http::Response found, co_await context.exchange("GET", "/v1/var/" + path, {}));
-    if (found.status == 404) continue;
-    STEPPE_CO_TRY_VOID(co_await delete_unless_missing(context, "/v1/var/" + path, {}, "the variable " + path));
-  }
+// Deleting a variable that is gone would succeed too.
+io::Task<Result<>> delete_variable(Context& context, std::string path) {
+  STEPPE_CO_TRY(const http::Response found, co_await context.exchange("GET", "/v1/var/" + path, {}));
+  if (found.status == 404) co_return Result<>();
+  STEPPE_CO_TRY_VOID(co_await delete_unless_missing(context, "/v1/var/" + path, {}, "the variable " + path));
   co_return Result<>();
 }
 
-// No variable has the index 1, so these deletions end with a conflict if they are allowed.
-io::Task<Result<>> check_right_to_variables(Context& context, std::string name) {
-  STEPPE_CO_TRY(const auto use, co_await item_use_of_project(context, name));
-  for (const auto& [path, items] : use) {
-    http::Query query;
-    query.add("cas", "1");
-    STEPPE_CO_TRY(const http::Response answer,
-                  co_await context.exchange("DELETE", "/v1/var/" + path, std::move(query)));
-    if (answer.status == 403) co_return refusal(answer).wrap("the variable " + path);
-  }
+// No variable has the index 1, so this deletion ends with a conflict if it is allowed.
+io::Task<Result<>> check_right_to_variable(Context& context, std::string path) {
+  http::Query query;
+  query.add("cas", "1");
+  STEPPE_CO_TRY(const http::Response answer, co_await context.exchange("DELETE", "/v1/var/" + path, std::move(query)));
+  if (answer.status == 403) co_return refusal(answer).wrap("the variable " + path);
   co_return Result<>();
+}
+
+// Includes those of services that the file no longer has.
+io::Task<Result<>> for_each_variable(Context& context, std::string project,
+                                     io::Task<Result<>> (*act)(Context&, std::string)) {
+  STEPPE_CO_TRY(const auto use, co_await item_use_of_project(context, project));
+  std::vector<io::Task<Result<>>> steps;
+  steps.reserve(use.size());
+  for (const auto& [path, items] : use) steps.push_back(act(context, path));
+  co_return co_await run_together(context.loop(), std::move(steps), kWritesTogether);
 }
 
 // No home lists a cache, or an image's volume in a project with several instances or on every node.
@@ -90,7 +93,7 @@ class ProjectRemoval {
     STEPPE_CO_TRY_VOID(co_await read_volumes(*project_));
     STEPPE_CO_TRY_VOID(co_await find_volumes());
     Result<> allowed = co_await check_right_to_delete(context_, volumes_);
-    if (allowed.ok() && job_) allowed = co_await check_right_to_variables(context_, name_);
+    if (allowed.ok() && job_) allowed = co_await for_each_variable(context_, name_, check_right_to_variable);
     co_return std::move(allowed).wrap("nothing was stopped");
   }
 
@@ -104,7 +107,7 @@ class ProjectRemoval {
       const Result<> stopped = co_await stop(*job_);
       if (!stopped.ok()) co_return fail(context_, "stopping the project", stopped.error());
 
-      const Result<> deleted = co_await delete_variables(context_, name_);
+      const Result<> deleted = co_await for_each_variable(context_, name_, delete_variable);
       if (!deleted.ok()) co_return fail(context_, "deleting the project's variables", deleted.error());
     }
     co_await delete_source(context_, name_);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <format>
 
+#include "agent/cli/compose/blocking_reads.h"
 #include "agent/cli/compose/deployed_project.h"
 #include "agent/cli/compose/external_volumes.h"
 #include "agent/cli/compose/namesakes.h"
@@ -311,6 +312,14 @@ io::Task<std::optional<int>> ProjectLaunch::show_plan() {
   co_return std::nullopt;
 }
 
+io::Task<Result<>> ProjectLaunch::send_variable(std::string path, const compose::ItemUse& use) {
+  const compose::Items& items = translation_.variables.at(path);
+  auto names = co_await store_variable(context_, path, items, use);
+  if (!names.ok() && scope_.yields) names = co_await store_variable(context_, path, items, use);
+  STEPPE_CO_TRY(options_.item_names[path], std::move(names).wrap(path));
+  co_return Result<>();
+}
+
 io::Task<Result<>> ProjectLaunch::send() {
   std::vector<compose::Build> builds = due_builds();
   for (compose::Build& build : builds) {
@@ -332,12 +341,11 @@ io::Task<Result<>> ProjectLaunch::send() {
   if (!before_.id().empty() && !translation_.variables.empty() && !is_one_off()) {
     STEPPE_CO_TRY(use, co_await item_use_of_project(context_, project_.name));
   }
+  std::vector<io::Task<Result<>>> stores;
   for (const auto& [path, items] : translation_.variables) {
-    if (!chosen_.contains(std::string(split(path, '/').at(3)))) continue;
-    auto names = co_await store_variable(context_, path, items, use[path]);
-    if (!names.ok() && scope_.yields) names = co_await store_variable(context_, path, items, use[path]);
-    STEPPE_CO_TRY(options_.item_names[path], std::move(names).wrap(path));
+    if (chosen_.contains(std::string(split(path, '/').at(3)))) stores.push_back(send_variable(path, use[path]));
   }
+  STEPPE_CO_TRY_VOID(co_await run_together(context_.loop(), std::move(stores), kWritesTogether));
 
   if (!builds.empty() || !options_.item_names.empty()) STEPPE_CO_TRY_VOID(translate());
   STEPPE_CO_TRY_VOID(co_await upload_artifacts(context_, job(), artifacts_));

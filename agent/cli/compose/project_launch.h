@@ -102,6 +102,7 @@ class ProjectLaunch {
   io::Task<Result<schema::Harms>> harms_of_new_type();
   io::Task<std::optional<int>> show_plan();
   io::Task<Result<std::string>> platform_of_pool() const;
+  io::Task<Result<>> send_variable(std::string path, const compose::ItemUse& use);
   io::Task<Result<>> send();
   io::Task<Result<>> keep_written_files();
   io::Task<Result<>> register_job();
