@@ -48,12 +48,12 @@ class InlineKey {
   void keep_on_heap(std::string_view text) {
     char* owned = new char[text.size()];
     const std::string_view view(owned, text.copy(owned, text.size()));
-    std::memcpy(bytes_.data(), &view, sizeof view);
+    std::memcpy(bytes_.data(), &view, sizeof(std::string_view));
     size_ = kOnHeap;
   }
   std::string_view on_heap() const {
     std::string_view view;
-    std::memcpy(&view, bytes_.data(), sizeof view);
+    std::memcpy(&view, bytes_.data(), sizeof(std::string_view));
     return view;
   }
 

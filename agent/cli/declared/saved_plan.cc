@@ -36,7 +36,7 @@ std::string SavedPlan::text_of(const Session& session, const Plan& plan, Pruning
 Result<SavedPlan> SavedPlan::parse(std::string_view text) {
   const std::string_view header = text.substr(0, text.find_first_of("\r\n"));
   if (header != kPlanHeader && header != kPruningPlanHeader)
-    return {Code::kInvalid, "it was not written by `cluster plan -out` of this release"};
+    return {Code::kInvalid, "it was not written by `cluster plan -out` of this release: make a new plan"};
 
   SavedPlan plan;
   plan.pruning_ = header == kPruningPlanHeader ? Pruning::kOn : Pruning::kOff;

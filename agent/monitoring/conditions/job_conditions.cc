@@ -37,6 +37,7 @@
 #include "agent/state/tables/tables.h"
 #include "init/base/or_default.h"
 #include "init/sys/kernel/ip_prefix.h"
+#include "init/base/text.h"
 
 namespace steppe::conditions {
 namespace {

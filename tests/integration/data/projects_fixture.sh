@@ -20,8 +20,7 @@ until_text "a named volume" '^second$' in_group shop db 'cat /data/note'
 until_text "and the tree of binds, from the same backup" '^written$' in_group shop web 'cat /data/note'
 
 # The plan has only a setting and the project's restarts. It would also name a file or a receipt that seemed to have changed.
-refused "a saved plan opens, and the upgrade has changed its settings" '^settings was changed in the cluster' \
-  steppe cluster apply -plan site.plan site
+refused "the earlier release's saved plan is not trusted" 'make a new plan' steppe cluster apply -plan site.plan site
 expect_text "a new plan has that setting, and the project" 'Plan: 0 to create, 2 to change, 0 to remove' steppe cluster apply site
 cp out applied
 expect "in which it names the services that are no longer restarted" grep -q 'no longer restarted.*: db, web' applied

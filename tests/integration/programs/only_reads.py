@@ -16,7 +16,7 @@ class Proxy(http.server.BaseHTTPRequestHandler):
     def forward(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         status, content = 400, b"a write"
-        if self.command == "GET" or self.path.split("?")[0].endswith(("/plan", "/rights", "/wait")):
+        if self.command == "GET" or self.path.split("?")[0].endswith(("/plan", "/reads", "/rights", "/wait")):
             agent = http.client.HTTPConnection("127.0.0.1", int(port))
             agent.request(self.command, self.path, body, {"X-Nomad-Token": self.headers["X-Nomad-Token"]})
             answer = agent.getresponse()
