@@ -36,8 +36,8 @@
 #include "agent/state/row_facts.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/or_default.h"
-#include "init/sys/kernel/ip_prefix.h"
 #include "init/base/text.h"
+#include "init/sys/kernel/ip_prefix.h"
 
 namespace steppe::conditions {
 namespace {
