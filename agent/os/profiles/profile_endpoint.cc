@@ -67,6 +67,11 @@ io::Task<Outcome<>> ProfileEndpoint::change(const schema::ProfileChangeRequest& 
   if (method == Method::kProfilePlan) co_return Outcome<>();
 
   const std::string& name = plan.profile.name();
+  if (method == Method::kProfileApply && request.version() != 0 && request.version() != reply.version()) {
+    co_return endpoint::Failure(409, Code::kExists,
+                                std::format("The profile {} has changed since the plan: plan again.", name));
+  }
+
   const auto stored = planning.snapshot.item(tables::kProfiles, name);
   server::ItemBatch batch;
   batch.put(tables::kProfiles, name, plan.profile).if_index(stored ? stored->modify_index() : 0);

@@ -40,6 +40,13 @@ bool shows_token_without_acls(const endpoint::Message& request, const endpoint::
   return true;
 }
 
+// Names the cause of a write whose `cas` was not the row's index.
+Outcome<> as_conflict(Outcome<> written, std::string_view kind, uint64_t cas) {
+  if (written.ok() || written.error().code() != Code::kExists) return written;
+  const char* cause = cas == 0 ? "exists already" : "has changed since it was read";
+  return endpoint::Failure(409, Code::kExists, std::format("The {} {}. Nothing was written.", kind, cause));
+}
+
 }  // namespace
 
 Outcome<> refuse_faults(std::string_view what, const std::vector<std::string>& faults) {
@@ -147,7 +154,8 @@ AclMethods::Done AclMethods::put_policy(const schema::ACLPolicyRequest& request,
   policy.clear_modify_index();
   ItemBatch batch;
   batch.put(tables::kAclPolicies, policy.name(), policy);
-  co_return co_await commit(std::move(batch), reply);
+  if (request.has_cas()) batch.if_index(request.cas());
+  co_return as_conflict(co_await commit(std::move(batch), reply), "policy", request.cas());
 }
 
 AclMethods::Done AclMethods::put_role(const schema::ACLRoleRequest& request, const Call& call, Reply& reply) {
@@ -176,7 +184,8 @@ AclMethods::Done AclMethods::put_role(const schema::ACLRoleRequest& request, con
   if (!before) role.set_id(Uuid::random(core_.rng).text());
   ItemBatch batch;
   batch.put(tables::kAclRoles, role.id(), role);
-  STEPPE_CO_TRY_VOID(co_await commit(std::move(batch), reply));
+  if (request.has_cas()) batch.if_index(request.cas());
+  STEPPE_CO_TRY_VOID(as_conflict(co_await commit(std::move(batch), reply), "role", request.cas()));
   role.set_modify_index(reply.meta().index());
   role.set_create_index(before ? before->create_index() : role.modify_index());
   co_return Outcome<>();

@@ -131,8 +131,14 @@ const steps = {
   },
   async "its logs are searched"() {
     await follow("Search older lines");
+    await page.getByLabel("Pattern").fill(`LOG ${MARKUP}`);
+    await press("Search");
+    await page.getByText("grüße").first().waitFor({ state: "detached" });
+    await see(`log ${MARKUP}`);
     await page.getByLabel("Pattern").fill("^log .");
     await press("Search");
+    await see("No line matches.");
+    await page.getByLabel("Regular expression").check();
     await page.getByText("grüße").first().waitFor({ state: "detached" });
     await see(`log ${MARKUP}`);
     await noMarkup();

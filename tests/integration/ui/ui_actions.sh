@@ -44,6 +44,8 @@ expect "the page runs it, and fits a phone" env STEPPE_ADDR="$NOMAD_ADDR" node /
 
 expect "nothing of one sign-in is left for the next" env STEPPE_ADDR="$NOMAD_ADDR" NODE_EXTRA_CA_CERTS="$NOMAD_CACERT" \
   node /src/agent/ui/tests/next_user.js
+expect "two editors lose no change" env STEPPE_ADDR="$NOMAD_ADDR" NODE_EXTRA_CA_CERTS="$NOMAD_CACERT" \
+  node /src/agent/ui/tests/two_editors.js
 
 # The Backups page sets up backups, shows the secret, and restores a job.
 keeper notes "$(named_volume notes)" "$patient"

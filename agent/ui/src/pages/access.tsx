@@ -1,7 +1,6 @@
 import { api, put, remove } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
-import { find } from "../api/socket";
 import type { Token } from "../api/types";
 import { commaList, shortId } from "../format";
 import { lifetimeOf } from "../model/lifetime";
@@ -17,6 +16,7 @@ interface Policy {
   Name: string;
   Description: string;
   Rules: string;
+  ModifyIndex: number;
 }
 
 const policyPath = (name: string) => api`/v1/acl/policy/${name}`;
@@ -31,10 +31,8 @@ const policyFields = (policy?: Policy): Field[] => [
   },
 ];
 
-async function createPolicy({ name = "", description, rules }: Values) {
-  if (await find(policyPath(name))) throw new Error(`The policy ${name} exists already.`);
-  await put(policyPath(name), { Name: name, Description: description, Rules: rules });
-}
+const createPolicy = ({ name = "", description, rules }: Values) =>
+  put(`${policyPath(name)}?cas=0`, { Name: name, Description: description, Rules: rules });
 
 function Policies({ allowed }: { allowed: boolean }) {
   const add = (
@@ -88,7 +86,9 @@ function OnePolicy({ name, allowed }: { name: string; allowed: boolean }) {
                 allowed={allowed}
                 ask={`Edit ${name}`}
                 fields={policyFields(policy)}
-                run={({ description, rules }) => put(path, { ...policy, Description: description, Rules: rules })}
+                run={({ description, rules }) =>
+                  put(`${path}?cas=${policy.ModifyIndex}`, { ...policy, Description: description, Rules: rules })
+                }
               />
               <Action
                 label="Delete"

@@ -4,6 +4,7 @@ import { useLive } from "../api/live";
 import { useRights } from "../api/session";
 import { Action } from "../parts/action";
 import { Card, Empty, Loaded, Notice, Page } from "../parts/basics";
+import { ResumedDraft, useDraft } from "../parts/drafts";
 import type { EditorProps } from "../parts/editor";
 import { lazy } from "../parts/lazy";
 import { type ProfileMachine, ProfileMachines } from "../parts/profile_machines";
@@ -31,10 +32,11 @@ interface Plan {
   Warnings: string[];
 }
 
-function Review({ plan, text }: { plan: Plan; text: string }) {
+function Review({ plan, text, sent }: { plan: Plan; text: string; sent: () => void }) {
   const reboots = plan.Machines.filter((machine) => machine.State === "reboot").length;
   const apply = async () => {
-    await put("/v1/profiles", { Text: text });
+    await put("/v1/profiles", { Text: text, Version: plan.Version });
+    sent();
     go(api`profiles/${plan.Name}`);
   };
   return (
@@ -69,9 +71,10 @@ function Review({ plan, text }: { plan: Plan; text: string }) {
   );
 }
 
-function Draft({ initial }: { initial: string }) {
+function Draft({ name = "", initial }: { name?: string; initial: string }) {
   const allowed = useRights().has("management");
-  const [text, setText] = useState(initial);
+  const draft = useDraft<string>(`profile ${name}`);
+  const text = draft.typed ?? initial;
   const [result, setResult] = useState<{ text?: string; plan?: Plan; error?: string }>({});
   const plan = () =>
     put<Plan>("/v1/profiles/plan", { Text: text }).then(
@@ -80,15 +83,16 @@ function Draft({ initial }: { initial: string }) {
     );
   return (
     <>
+      <ResumedDraft of={draft} />
       <Card title="Profile" actions={<Action label="Plan" kind="primary" allowed={allowed} run={plan} />}>
-        <Editor label="Profile file" value={text} onChange={setText} />
+        <Editor label="Profile file" value={text} onChange={draft.keep} />
       </Card>
       {result.error && (
         <div class="notice bad lines" role="alert">
           {result.error}
         </div>
       )}
-      {result.plan && result.text === text && <Review plan={result.plan} text={text} />}
+      {result.plan && result.text === text && <Review plan={result.plan} text={text} sent={draft.discard} />}
     </>
   );
 }
@@ -99,7 +103,7 @@ export default function EditProfile({ path: [name] }: PageProps) {
     <Page title={name ? `Edit ${name}` : "New profile"} above={[["Profiles", "profiles"]]}>
       {name ? (
         <Loaded live={stored} what="this profile">
-          {({ Text }) => <Draft initial={Text} />}
+          {({ Text }) => <Draft name={name} initial={Text} />}
         </Loaded>
       ) : (
         <Draft initial={EXAMPLE} />

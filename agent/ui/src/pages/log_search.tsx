@@ -10,6 +10,9 @@ import { useParameter } from "../router";
 
 const PERIODS = { "": "Any time", "15m": "Last 15 minutes", "1h": "Last hour", "24h": "Last 24 hours" };
 
+/** In any case, as a job's own filter finds it. */
+const patternOfText = (text: string) => "(?i)" + text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+
 /** A choice in the address whose values differ from their texts. */
 function Select({ name, label, options }: { name: string; label: string; options: Record<string, string> }) {
   const [value, set] = useParameter(name);
@@ -27,6 +30,7 @@ function Select({ name, label, options }: { name: string; label: string; options
 function SearchForm({ again }: { again: () => void }) {
   const [pattern, setPattern] = useParameter("pattern");
   const [follow, setFollow] = useParameter("follow");
+  const [regexp, setRegexp] = useParameter("regexp");
   const [typed, type] = useState(pattern);
   const jobs = useJobs().data?.filter((job) => !job.ParentID) ?? [];
   const nodes = Object.fromEntries(useNodes().data?.map((node) => [node.ID, node.Name]) ?? []);
@@ -42,11 +46,15 @@ function SearchForm({ again }: { again: () => void }) {
         <input
           type="search"
           aria-label="Pattern"
-          placeholder="Text or regular expression"
+          placeholder={regexp ? "Regular expression" : "Text"}
           value={typed}
           onInput={(e) => type(e.currentTarget.value)}
         />
         <button class="primary">Search</button>
+        <label class="check">
+          <input type="checkbox" checked={!!regexp} onChange={() => setRegexp(regexp ? "" : "true")} /> Regular
+          expression
+        </label>
         <label class="check">
           <input type="checkbox" checked={!!follow} onChange={() => setFollow(follow ? "" : "true")} /> Follow
         </label>
@@ -73,7 +81,9 @@ function Results() {
   const [node] = useParameter("node");
   const [type] = useParameter("type");
   const [since] = useParameter("since");
-  const [pattern] = useParameter("pattern");
+  const [typed] = useParameter("pattern");
+  const [regexp] = useParameter("regexp");
+  const pattern = regexp || !typed ? typed : patternOfText(typed);
   const [follow] = useParameter("follow");
   const [round, setRound] = useState(0);
 

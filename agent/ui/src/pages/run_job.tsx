@@ -9,6 +9,7 @@ import { jobPath, sourceOf, variablesOf } from "../model/job_actions";
 import { Action } from "../parts/action";
 import { Card, Choice, Notice, Page } from "../parts/basics";
 import { Changes } from "../parts/diff";
+import { ResumedDraft, useDraft } from "../parts/drafts";
 import type { EditorProps } from "../parts/editor";
 import { HarmList } from "../parts/harms";
 import { lazy } from "../parts/lazy";
@@ -115,7 +116,7 @@ async function makePlan(draft: Draft, namespace: string): Promise<Plan> {
   return { ...(await put<Plan>(jobPath(job, "/plan"), { Job: job, Diff: true })), job, submission, converted };
 }
 
-function Review({ plan, back }: { plan: Plan; back: () => void }) {
+function Review({ plan, back, sent }: { plan: Plan; back: () => void; sent: () => void }) {
   const { job, submission, converted, JobModifyIndex } = plan;
   const allowed = useRights(job.Namespace).has("submit-job", "register-job");
   // The index makes the run fail if somebody changed the job after the plan.
@@ -124,6 +125,7 @@ function Review({ plan, back }: { plan: Plan; back: () => void }) {
     if (converted) await storeVariables(converted);
     await put(path, { Job: job, Submission: submission, EnforceIndex: true, JobModifyIndex });
     if (converted) await storeSource(converted);
+    sent();
     go(jobLink(job.ID, job.Namespace));
   };
   const losses = converted?.Losses.length ? <span class="lines">{converted.Losses.join("\n")}</span> : undefined;
@@ -176,13 +178,15 @@ export default function RunJob({ path: [named = "", tab] }: PageProps) {
   const [chosen] = useParameter("namespace", spaces[0] ?? "default");
   const namespace = editing ? Namespace : chosen;
   const allowed = useRights(namespace).has("submit-job", "plan-job");
-  const [draft, setDraft] = useState<Draft>({ source: editing ? "" : EXAMPLE, variables: "" });
+  const [stored, setStored] = useState<Draft>({ source: editing ? "" : EXAMPLE, variables: "" });
+  const unsaved = useDraft<Draft>(editing ? `job ${ID}@${Namespace} ${form}` : "job");
+  const draft = unsaved.typed ?? stored;
   const [result, setResult] = useState<{ plan?: Plan; error?: string }>({});
   const fail = (error: unknown) => setResult({ error: messageOf(error) });
   useEffect(() => {
-    if (editing) draftOf({ ID, Namespace }, form).then(setDraft, fail);
+    if (editing) draftOf({ ID, Namespace }, form).then(setStored, fail);
   }, [editing, ID, Namespace, form]);
-  const edit = (change: Partial<Draft>) => setDraft((before) => ({ ...before, ...change }));
+  const edit = (change: Partial<Draft>) => unsaved.keep({ ...draft, ...change });
   const ofCompose = isCompose(draft.source);
   const showPlan = () =>
     makePlan({ project: editing ? ID : "", ...draft }, namespace).then((plan) => setResult({ plan }), fail);
@@ -213,8 +217,9 @@ export default function RunJob({ path: [named = "", tab] }: PageProps) {
   return (
     <Page title={editing ? `Edit ${ID}` : "Run a job"} above={above}>
       {result.plan?.Warnings && <MissingRights job={result.plan.job} planned onGranted={showPlan} />}
-      {result.plan && <Review plan={result.plan} back={() => setResult({})} />}
+      {result.plan && <Review plan={result.plan} back={() => setResult({})} sent={unsaved.discard} />}
       <div hidden={!!result.plan}>
+        <ResumedDraft of={unsaved} />
         {draft.note && <Notice tone="warn">{draft.note}</Notice>}
         {result.error && (
           <div class="notice bad lines id" role="alert">

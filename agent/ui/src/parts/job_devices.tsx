@@ -61,15 +61,16 @@ function selectorText({ Selector: selector }: Rule, devices: Device[]): string {
 
 function DeviceAction({ job, device }: { job: Job; device: Device }) {
   const allowed = useRights(job.Namespace).has("submit-job");
-  const change = (Hold: boolean) => () => put(jobPath(job, "/release"), { Selector: { Nodes: [device.NodeID] }, Hold });
+  const change = (rule: object) => () =>
+    put(jobPath(job, "/release"), { Selector: { Nodes: [device.NodeID] }, ...rule });
   if (job.Type !== "system") return null;
   if (device.State === "left-behind") {
     const ask = `Let ${device.NodeName} try version ${job.Version}?`;
-    return <Action label="Try again" allowed={allowed} ask={ask} run={change(false)} />;
+    return <Action label="Try again" allowed={allowed} ask={ask} run={change({})} />;
   }
   if (device.Rule === "held" || device.Version === null) return null;
   const ask = `Hold ${device.NodeName} on version ${device.Version}?`;
-  return <Action label="Hold" allowed={allowed} ask={ask} run={change(true)} />;
+  return <Action label="Hold" allowed={allowed} ask={ask} run={change({ Hold: true, Version: device.Version })} />;
 }
 
 function Rules({ job, of }: { job: Job; of: Devices }) {

@@ -10,6 +10,7 @@ interface Role {
   ID: string;
   Name: string;
   Description: string;
+  ModifyIndex: number;
   Policies: List<{ Name: string }>;
 }
 
@@ -50,7 +51,7 @@ export function Roles({ allowed }: { allowed: boolean }) {
         allowed={allowed}
         ask={`Edit ${role.Name}`}
         fields={fields(policies, role)}
-        run={(values) => put(api`/v1/acl/role/${role.ID}`, { ID: role.ID, ...roleOf(values) })}
+        run={(values) => put(api`/v1/acl/role/${role.ID}?cas=${role.ModifyIndex}`, { ID: role.ID, ...roleOf(values) })}
       />{" "}
       <Action
         label="Delete"
