@@ -34,7 +34,8 @@ for hours in '-1 +3' '+6 +10'; do
   job_text rolling '' 'count = 2' "$schedule" >hours/jobs/rolling.nomad.hcl
   settles "jobs with the hours $hours" hours -timeout 40s
 done
-expect "the paused tasks are named" grep -q 'not awaited on 1 node: a task is paused' applied
+# New hours are an update in place, which may be healthy before the node has paused its tasks.
+until_text "the paused tasks are named" '"rolling" is not awaited on 1 node: a task is paused' steppe cluster apply hours
 for name in on-each rolling; do steppe job stop -purge -detach $name >/dev/null; done
 
 # ---- The examples. Nothing is placed, since most need images or hardware that are not here ----
