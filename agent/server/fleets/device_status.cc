@@ -191,7 +191,7 @@ class DeviceListing {
                 failure.alloc_id());
     } else {
       describe_progress(live, device);
-      if (fleet_ && device.state() == device_state::kCurrent) describe_conduct(record, live, device);
+      if (device.state() == device_state::kCurrent) describe_conduct(record, live, device);
     }
     *out_.add_devices() = std::move(device);
   }
