@@ -15,7 +15,7 @@
     {kWrites, "/v1/acl/policy/:id", kACLUpsertPolicies, kJson, kEmpty, "", "", "cas"},
     {kDelete, "/v1/acl/policy/:id", kACLDeletePolicies, kNone, kEmpty},
     {kGet, "/v1/acl/roles", kACLListRoles, kNone, kField, "roles"},
-    {kWrites, "/v1/acl/role", kACLUpsertRoles, kJson, kField, "role"},
+    {kWrites, "/v1/acl/role", kACLUpsertRoles, kJson, kField, "role", "", "cas"},
     {kGet, "/v1/acl/role/name/:name", kACLGetRole, kNone, kField, "role", "ACL role not found"},
     {kGet, "/v1/acl/role/:id", kACLGetRole, kNone, kField, "role", "ACL role not found"},
     {kWrites, "/v1/acl/role/:id", kACLUpsertRoles, kJson, kField, "role", "", "cas"},

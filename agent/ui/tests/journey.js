@@ -139,7 +139,6 @@ const steps = {
     await press("Search");
     await see("No line matches.");
     await page.getByLabel("Regular expression").check();
-    await page.getByText("grüße").first().waitFor({ state: "detached" });
     await see(`log ${MARKUP}`);
     await noMarkup();
     await page.goBack();

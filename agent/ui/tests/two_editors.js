@@ -14,26 +14,31 @@ async function signedIn() {
   const submit = (name) => dialog.getByRole("button", { name, exact: true }).click();
   return { page, dialog, submit, open: (path) => page.goto(`${agent}/ui/${path}`), ...person(page) };
 }
-const [ann, bob] = [await signedIn(), await signedIn()];
-const both = (step) => Promise.all([ann, bob].map(step));
+const [slower, faster] = [await signedIn(), await signedIn()];
+const both = (step) => Promise.all([slower, faster].map(step));
 
 await call("PUT", "/v1/acl/policy/shared", { Name: "shared", Rules: 'node { policy = "read" }' });
 await both((one) => one.open("administration/policies/shared"));
-await ann.press("Edit");
-await bob.confirm("Edit", { Rules: 'agent { policy = "read" }' });
-await ann.dialog.getByLabel("Description").fill("by Ann");
-await ann.submit("Edit");
-await ann.see("has changed since it was read");
-assert.equal(await ann.dialog.getByLabel("Description").inputValue(), "by Ann");
+await slower.press("Edit");
+await faster.confirm("Edit", { Rules: 'agent { policy = "read" }' });
+await slower.dialog.getByLabel("Description").fill("the later edit");
+await slower.submit("Edit");
+await slower.see("has changed since it was read");
+assert.equal(await slower.dialog.getByLabel("Description").inputValue(), "the later edit");
 assert.match((await call("GET", "/v1/acl/policy/shared")).Rules, /^agent/);
 
 await call("PUT", "/v1/acl/role", { Name: "crew", Policies: [{ Name: "shared" }] });
 await both((one) => one.open("administration/roles"));
-await ann.press("Edit");
-await bob.confirm("Edit", { Description: "by Bob" });
-await ann.submit("Edit");
-await ann.see("has changed since it was read");
-assert.equal((await call("GET", "/v1/acl/role/name/crew")).Description, "by Bob");
+await slower.press("Edit");
+await faster.confirm("Edit", { Description: "the earlier edit" });
+await slower.submit("Edit");
+await slower.see("has changed since it was read");
+assert.equal((await call("GET", "/v1/acl/role/name/crew")).Description, "the earlier edit");
+await assert.rejects(call("PUT", "/v1/acl/role?cas=1", await call("GET", "/v1/acl/role/name/crew")), /409/);
+await assert.rejects(
+  call("PUT", "/v1/acl/policy/shared?cas=0", { Name: "shared", Rules: 'node { policy = "read" }' }),
+  /409.*exists already/,
+);
 
 async function planProfile(one, server) {
   await one.open("edit-profile");
@@ -42,26 +47,26 @@ async function planProfile(one, server) {
   await one.press("Plan");
   await one.see("time.servers");
 }
-await planProfile(ann, "ann.lan");
-await planProfile(bob, "bob.lan");
-await bob.confirm("Apply");
-await ann.press("Apply");
-await ann.submit("Apply");
-await ann.see("has changed since the plan");
-assert.match((await call("GET", "/v1/profile/lab/text")).Text, /bob\.lan/);
-await ann.press("Cancel");
+await planProfile(slower, "slower.lan");
+await planProfile(faster, "faster.lan");
+await faster.confirm("Apply");
+await slower.press("Apply");
+await slower.submit("Apply");
+await slower.see("has changed since the plan");
+assert.match((await call("GET", "/v1/profile/lab/text")).Text, /faster\.lan/);
+await slower.press("Cancel");
 
-await ann.follow("Jobs");
-await ann.press("Run a job");
-await ann.page.getByRole("textbox", { name: "Job file" }).fill("# half done");
-await ann.page.goBack();
-await ann.page.goBack();
-await ann.see("ann.lan");
-await ann.follow("Jobs");
-await ann.press("Run a job");
-await ann.see("half done");
-assert.deepEqual(await accessibilityFindings(ann.page), []);
-await ann.page.screenshot({ path: "/src/build/screenshots/unsaved-text.png" });
-await ann.press("Discard it");
-await ann.see('job "example"');
+await slower.follow("Jobs");
+await slower.press("Run a job");
+await slower.page.getByRole("textbox", { name: "Job file" }).fill("# half done");
+await slower.page.goBack();
+await slower.page.goBack();
+await slower.see("slower.lan");
+await slower.follow("Jobs");
+await slower.press("Run a job");
+await slower.see("half done");
+assert.deepEqual(await accessibilityFindings(slower.page), []);
+await slower.page.screenshot({ path: "/src/build/screenshots/unsaved-text.png" });
+await slower.press("Discard it");
+await slower.see('job "example"');
 await browser.close();

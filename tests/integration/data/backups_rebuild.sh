@@ -123,7 +123,7 @@ expect_text "into the same repository" "$(live db NodeName) .*files" steppe back
 alloc=$(live db ID)
 run_database 2 'meta {
   steppe_backup_dump = "pg_dump -U postgres --clean --if-exists"
-  steppe_backup_load = "until pg_isready -q; do sleep 1; done; psql -U postgres -v ON_ERROR_STOP=1 --single-transaction"
+  steppe_backup_load = "until pg_isready -qU postgres; do sleep 1; done; psql -U postgres -v ON_ERROR_STOP=1 --single-transaction"
 }'
 await replaced db "$alloc"
 await in_task db 'psql -U postgres -c "select 1"'

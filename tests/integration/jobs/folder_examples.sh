@@ -36,6 +36,8 @@ for hours in '-1 +3' '+6 +10'; do
 done
 # New hours are an update in place, which may be healthy before the node has paused its tasks.
 until_text "the paused tasks are named" '"rolling" is not awaited on 1 node: a task is paused' steppe cluster apply hours
+until_text "their deployment ends" successful job_field rolling/deployment .Status
+until_text "and the node still counts as paused" ' paused' steppe job devices rolling
 for name in on-each rolling; do steppe job stop -purge -detach $name >/dev/null; done
 
 # ---- The examples. Nothing is placed, since most need images or hardware that are not here ----

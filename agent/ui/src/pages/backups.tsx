@@ -123,8 +123,7 @@ function statusOf(row: Repository): string {
   if (row.NeedsRestore) return "unavailable";
   if (row.SupersededBy) return "superseded";
   if (row.Skipped) return "paused";
-  if (row.Restore?.Error) return "failing";
-  if (row.Error || row.CheckError || row.Trial?.Error || row.Latest?.Partial) return "failing";
+  if (row.Error || row.CheckError || row.Restore?.Error || row.Trial?.Error || row.Latest?.Partial) return "failing";
   return row.Latest ? "current" : "pending";
 }
 

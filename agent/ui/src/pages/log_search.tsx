@@ -10,7 +10,7 @@ import { useParameter } from "../router";
 
 const PERIODS = { "": "Any time", "15m": "Last 15 minutes", "1h": "Last hour", "24h": "Last 24 hours" };
 
-/** In any case, as a job's own filter finds it. */
+/** Matches the text literally and ignores case, as the filter on a job's page does. */
 const patternOfText = (text: string) => "(?i)" + text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 
 /** A choice in the address whose values differ from their texts. */
