@@ -32,12 +32,13 @@ Result<logs::Receiver> receiver_of(const std::string& name, const LogForward& gi
     return Error(Code::kInvalid, "ca_file needs an address with https:// or tcp+tls://");
 
   for (const std::string& source : given.sources) {
-    if (source != "tasks" && source != "agent" && source != "kernel")
-      return Error(Code::kInvalid, std::format("sources has \"{}\": expected tasks, agent or kernel", source));
+    if (source != "tasks" && source != "agent" && source != "kernel" && source != "changes")
+      return Error(Code::kInvalid, std::format("sources has \"{}\": expected tasks, agent, kernel or changes", source));
   }
   out.tasks = std::ranges::contains(given.sources, "tasks");
   out.agent = std::ranges::contains(given.sources, "agent");
   out.kernel = std::ranges::contains(given.sources, "kernel");
+  out.changes = std::ranges::contains(given.sources, "changes");
   return out;
 }
 

@@ -17,7 +17,7 @@ struct Listing;
 // How a request reached us. In-process callers are trusted with their role as a mutually authenticated peer would be.
 struct Peer {
   CertificateRole role = CertificateRole::kAnyone;
-  std::string address;  // for logs; empty in process
+  std::string address;  // is empty for an agent's own calls, which leave no record
 };
 
 // What travels beside a request. `home` is the caller's loop: the answer comes back on its thread. `deadline` bounds the
@@ -31,6 +31,8 @@ struct CallContext {
   bool fresh = false;  // this server has caught up for the call: it need not lead to answer it
   Listing* listing = nullptr;  // a handler in this process may put the reply's list here instead
   std::string token_digest = {};  // what a server hands a node in the place of the token (token_digest())
+  std::string origin = {};  // after a hop: the address of the first agent's caller, as that agent tells it
+  bool recorded = false;  // a server on its way makes the record of this call, or it needs none (agent/changes)
 };
 
 // One end of a streaming method's conversation. Used by one coroutine a direction, on the loop it was opened for.

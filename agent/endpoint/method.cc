@@ -24,6 +24,7 @@
 #include "agent/schema/logs.pb.h"
 #include "agent/schema/machine.pb.h"
 #include "agent/schema/netboot.pb.h"
+#include "agent/schema/changes.pb.h"
 #include "agent/schema/channel.pb.h"
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/nodes.pb.h"

@@ -25,6 +25,7 @@
 // with its source, kBulk for what nodes send, kScarce for work that loads the leader or the machine,
 // kUpload for pieces of an image and a machine's configuration.
 // Search, the event stream and the list of node pools name no capability: their handlers judge each context, topic or pool.
+// A row's kind also decides what is recorded of its calls: agent/changes/treatment.h.
 
 // clang-format off
 #define STEPPE_ENDPOINT_METHODS(X) \

@@ -7,6 +7,9 @@
   X(LogsFailures, "Logs.Failures", kRead, kFresh, TaskFailureListRequest, TaskFailureListReply, kRequest, kClient, kSmall, kReadLogs, kReadFs) \
   X(LogsReportFailure, "Logs.ReportFailure", kWrite, kLeader, TaskFailureReport, GenericReply, kNone, kClient, kSmall, kNodeSelf) \
   X(ClientLogsSearch, "ClientLogs.Search", kRead, kNode, NodeOutputRequest, NodeOutputReply, kNone, kServer, kJob, kManagement) \
+  X(ChangesList, "Changes.List", kRead, kServer, ChangeListRequest, ChangeListReply, kRequest, kClient, kScarceJob, kReadJob) \
+  X(ChangesReport, "Changes.Report", kWrite, kServer, ChangeReport, GenericReply, kNone, kClient, kBulk, kNodeSelf) \
+  X(ChangesCopy, "Changes.Copy", kRead, kPeer, ChangeCopyRequest, ChangeCopyReply, kNone, kServer, kSmall, kManagement) \
   X(SnapshotScheduleGet, "SnapshotSchedule.Get", kRead, kFresh, SnapshotScheduleReadRequest, SnapshotScheduleReply, kNone, kClient, kSmall, kOperatorRead) \
   X(SnapshotScheduleSet, "SnapshotSchedule.Set", kWrite, kLeader, SnapshotScheduleRequest, SnapshotScheduleReply, kNone, kClient, kScarce, kManagement) \
   X(SnapshotScheduleDelete, "SnapshotSchedule.Delete", kWrite, kLeader, SnapshotScheduleRequest, SnapshotScheduleReply, kNone, kClient, kScarce, kManagement) \

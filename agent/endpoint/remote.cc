@@ -10,6 +10,7 @@
 #include "agent/schema/cluster.pb.h"
 #include "agent/schema/rpc.pb.h"
 #include "init/base/assert.h"
+#include "init/base/text.h"
 #include "init/io/scope.h"
 
 namespace steppe::endpoint {
@@ -108,6 +109,8 @@ io::Task<Outcome<std::unique_ptr<rpc::Channel>>> Remote::begin(Method method, co
   head.set_token(std::string(context.token.reveal()));
   head.set_token_digest(context.token_digest);
   head.set_hops(context.hops + 1);
+  head.set_origin(to_utf8(context.hops == 0 ? context.peer.address : context.origin));
+  head.set_recorded(context.recorded);
   if (context.deadline.finite()) head.set_timeout_ns((context.deadline.at - loop_.now()).count());
   Result<> sent = co_await (*channel)->send(head.SerializeAsString(), context.deadline);
   if (sent.ok()) sent = co_await (*channel)->send(request.SerializeAsString(), context.deadline);
@@ -220,12 +223,15 @@ io::Task<Outcome<Asked>> read_request(io::Loop& loop, Peer peer, rpc::Channel& c
   if (stays_here(*asked.row, *asked.request)) co_return permission_denied();
   // Nodes see the digests of those who ask them: from a node, one proves nothing.
   if (peer.role != CertificateRole::kServer) head.clear_token_digest();
+  if (peer.role != CertificateRole::kServer) head.clear_recorded();
   asked.context = {.home = &loop,
                    .token = Secret(head.token()),
                    .peer = std::move(peer),
                    .deadline = {.stop = channel.stop()},
                    .hops = std::clamp(head.hops(), 1U, kMostHopsTold),
-                   .token_digest = head.token_digest()};
+                   .token_digest = head.token_digest(),
+                   .origin = head.origin(),
+                   .recorded = head.recorded()};
   if (head.timeout_ns() > 0) asked.context.deadline.at = loop.now() + Duration(head.timeout_ns());
   co_return asked;
 }

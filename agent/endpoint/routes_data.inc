@@ -1,6 +1,7 @@
 // Rows of route.cc: logs, scheduled snapshots, and the data of host volumes.
 {kGet, "/v1/logs/search", kLogsSearch, kNone, kFrames, "", "", "job_id alloc_id task node_id stream pattern since until limit follow tail tasks"},
 {kGet, "/v1/logs/failures", kLogsFailures, kNone, kField, "failures", "", "job_id alloc_id"},
+{kGet, "/v1/logs/changes", kChangesList, kNone, kReply, "", "", "since until actor object kind limit"},
 {kGet, "/v1/operator/snapshot/schedule", kSnapshotScheduleGet, kNone, kField, "status", "no snapshots are scheduled"},
 {kWrites, "/v1/operator/snapshot/schedule", kSnapshotScheduleSet, kJson, kField, "status"},
 {kDelete, "/v1/operator/snapshot/schedule", kSnapshotScheduleDelete, kNone, kEmpty},

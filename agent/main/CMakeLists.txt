@@ -16,7 +16,7 @@ steppe_room(agent/main
         drivers/java drivers/launcher drivers/qemu agent/client/standby agent/client/volumes
         agent/client/container_tools agent/client/docker_socket agent/fetch/copy agent/fetch/hub
         agent/client/node_logs agent/logs/forward agent/logs/settings
-        agent/client/backups agent/client/migrations
+        agent/client/backups agent/client/migrations agent/changes agent/monitoring/changes
         agent/content/node agent/content/registry agent/content/sharing agent/os/images agent/lib/content_names
   SYSTEM systemd crypto
   TEST_ROOMS tests/sim)

@@ -10,6 +10,7 @@
 #include <format>
 
 #include "agent/acl/resolver.h"
+#include "agent/changes/node_ledger.h"
 #include "agent/content/registry/registry_api.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/main/migrated_settings.h"
@@ -114,7 +115,12 @@ class Agent {
         dispatcher_(settings_.acl.enabled ? tokens_ : *resolver_, io::system_clock()),
         network_(with_dual_stack(io::make_posix_network(*loop_), ipv6_peers(settings_), logger_)),
         routes_([this] { return client_ ? client_->node_id() : std::string(); }),
-        router_(*loop_, dispatcher_, routes_),
+        recorder_(*loop_, settings_.acl.enabled ? tokens_ : *resolver_, [this] { return routes_.serves(); }, std::bind_front(&Agent::ledger, this)),
+        handlers_(recorder_.at_handlers(dispatcher_)),
+        routing_(*loop_, *handlers_, routes_),
+        entrance_(recorder_.at_entrance(routing_)),
+        router_(*entrance_),
+        node_ledger_(*loop_, router_, logger_, std::bind_front(&Agent::own_node, this)),
         failed_(*loop_) {}
 
   Result<> prepare();
@@ -126,6 +132,9 @@ class Agent {
   Result<> open_logs();
   std::string forwarding_dir() const { return settings_.data_dir + "/log-forwarding"; }
   io::Task<void> forward_logs(std::stop_token stop);
+  changes::Ledger& ledger() { return routes_.serves() ? cluster_->ledger() : node_ledger_; }
+  changes::NodeLedger::Node own_node() const;
+  void forward_change(WallTime time, std::string_view line, bool is_refusal);
   Result<> make_places();
   void name_addresses();
   Result<> listen();
@@ -160,7 +169,13 @@ class Agent {
   endpoint::Dispatcher dispatcher_;
   std::unique_ptr<io::Network> network_;
   server::Routes routes_;
-  endpoint::Router router_;  // before the dispatcher, for all callers
+  changes::Recorder recorder_;
+  // A call passes entrance_, routing_ and, if this agent answers it, handlers_ and dispatcher_.
+  std::unique_ptr<endpoint::Caller> handlers_;
+  endpoint::Router routing_;
+  std::unique_ptr<endpoint::Caller> entrance_;
+  endpoint::Caller& router_;  // for all callers
+  changes::NodeLedger node_ledger_;
   io::Event failed_;
   io::Event node_changed_{*loop_};  // pulsed for ClientRole::on_standing
   kernel::Fd lock_;  // of the data directory
@@ -207,6 +222,18 @@ io::Task<void> Agent::forward_logs(std::stop_token stop) {
   co_await host_logs_.run(context, std::move(stop));
 }
 
+changes::NodeLedger::Node Agent::own_node() const {
+  const ClientRole::Standing node = client_ ? client_->standing() : ClientRole::Standing();
+  return {node.node_id, node.node_secret};
+}
+
+void Agent::forward_change(WallTime time, std::string_view line, bool is_refusal) {
+  if (!host_logs_.forwards_changes()) return;
+
+  using Worth = logs::AgentFeed::Worth;
+  host_logs_.add_change({.time = time, .text = std::string(line)}, is_refusal ? Worth::kMinor : Worth::kFull);
+}
+
 Result<> Agent::make_places() {
   if (settings_.data_dir.empty()) {
     char name[] = "/tmp/steppe-dev-XXXXXX";
@@ -224,7 +251,7 @@ Result<> Agent::make_places() {
   if (settings_.server_dir.empty()) settings_.server_dir = settings_.data_dir + "/server";
   if (settings_.state_dir.empty()) settings_.state_dir = settings_.data_dir + "/client";
   if (settings_.alloc_dir.empty()) settings_.alloc_dir = settings_.data_dir + "/alloc";
-  for (const std::string& part : {settings_.server_dir + "/raft", settings_.state_dir, settings_.data_dir + "/run"}) STEPPE_TRY_VOID(make_directories(part));
+  for (const std::string& part : {settings_.server_dir + "/raft", settings_.server_dir + "/changes", settings_.state_dir, settings_.data_dir + "/run"}) STEPPE_TRY_VOID(make_directories(part));
   // Tasks of other users pass through on the way to their own directories.
   STEPPE_TRY_VOID(make_directories(settings_.alloc_dir, 0711));
   return restrict_data_directories(settings_);
@@ -249,7 +276,7 @@ Result<> Agent::prepare() {
   if (settings_.client) migrate_node(settings_, logger_);
   if (settings_.client) STEPPE_TRY_VOID(find_introduction(settings_.join, settings_.state_dir));
   const auto failed = [this](const Error& error) { fail(error); };
-  STEPPE_TRY(cluster_, ClusterRole::create(settings_, {*loop_, *network_, logger_, metrics_, dispatcher_, router_, routes_}, failed));
+  STEPPE_TRY(cluster_, ClusterRole::create(settings_, {*loop_, *network_, logger_, metrics_, dispatcher_, router_, routes_, std::bind_front(&Agent::forward_change, this)}, failed));
   if (cluster_->server() != nullptr) acl_records_.emplace(cluster_->server()->core(), [this] { return routes_.serves(); });
   tokens_.attach(router_, acl_records_ ? &*acl_records_ : nullptr);
   if (settings_.machine_open) dispatcher_.open_machine_verbs();
@@ -557,6 +584,7 @@ io::Task<void> Agent::drain_node() {
 
 io::Task<void> Agent::shut_down() {
   if (!cluster_->starts_again()) sd_notify(0, "STOPPING=1");
+  co_await node_ledger_.settle();
   const bool with_machine = (client_ || leaves_) && co_await machine_->going_down();
   // PID 1 has no time for a drain, and a machine that restarts is the same server afterwards.
   if (with_machine && std::exchange(leaves_, false)) logger_.info("the machine goes down: this agent does not leave its cluster");
@@ -608,6 +636,8 @@ io::Task<void> Agent::life(int& exit_code) {
     scope.spawn(cluster_->introduce([this] { return client_ ? client_->standing() : ClientRole::Standing(); }, node_changed_, scope.token()));
     if (sd_notify(0, "READY=1") > 0) report(scope);
     scope.spawn(machine_->watch_trial([this] { return client_ ? std::optional(client_->healthy()) : std::nullopt; }, scope.token()));
+    leases.spawn(recorder_.run(leases.token()));
+    scope.spawn(node_ledger_.run(scope.token()));
     leases.spawn(follow_leases(leases.token()));
     if (client_) leases.spawn(cluster_->watch_edge_link([this] { client_->link_changed(cluster_->pool().link().idle_timeout.ping_interval()); }, leases.token()));
     tend_machine(leases);

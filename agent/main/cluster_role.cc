@@ -152,6 +152,8 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   STEPPE_TRY(directory_, io::open_posix_directory(loop, settings_.server_dir, io::DiskCalls::kSyncWhileQuick));
   STEPPE_TRY(raft_directory_,
              io::open_posix_directory(loop, settings_.server_dir + "/raft", io::DiskCalls::kSyncWhileQuick));
+  STEPPE_TRY(changes_directory_,
+             io::open_posix_directory(loop, settings_.server_dir + "/changes", io::DiskCalls::kOnPool));
   server::Settings server;
   server.region = settings_.region;
   server.datacenter = settings_.node.datacenter;
@@ -191,6 +193,9 @@ Result<> ClusterRole::open_server(std::function<void(const Error&)> failed) {
   server_->on_failure = std::move(failed);
   whole_server_ = assemble_server({*server_, *conn_pool_, parts_.dispatcher, parts_.router, parts_.ways, parts_.network,
                                    settings_.server_dir, settings_.data_dir + "/images", exposure_of(settings_)});
+  changes_ = changes::serve_changes(
+      {server_->core(), *conn_pool_, *changes_directory_, whole_server_->monitor(), parts_.forward_change},
+      parts_.dispatcher);
   open_machine_services(find_service);
   return {};
 }
@@ -221,6 +226,7 @@ io::Task<Result<>> ClusterRole::start() {
     conn_pool_->hold_one(settings_.join.client_servers);
     co_return Result<>();
   }
+  keeping_changes_.spawn(changes_->run(keeping_changes_.token()));
   STEPPE_CO_TRY_VOID(co_await whole_server_->start());
   netboot_->start();
   // Where the cluster has servers enough, this agent works for them.
@@ -432,6 +438,8 @@ io::Task<void> ClusterRole::stop() {
     netboot_->request_stop();
     co_await whole_server_->stop();
     co_await netboot_->join();
+    keeping_changes_.request_stop();
+    co_await keeping_changes_.join();
   }
   co_await conn_pool_->stop();
 }

@@ -11,6 +11,7 @@
 #include "agent/main/client_role.h"
 #include "agent/main/settings.h"
 #include "agent/main/whole_server/whole_server.h"
+#include "agent/monitoring/changes/change_log.h"
 #include "agent/os/netboot/service.h"
 #include "agent/server/membership/replica.h"
 #include "agent/server/membership/routes.h"
@@ -38,8 +39,9 @@ class ClusterRole {
     log::Logger logger;
     telemetry::Registry& metrics;
     endpoint::Dispatcher& dispatcher;
-    endpoint::Router& router;
+    endpoint::Caller& router;
     server::Routes& ways;
+    changes::ChangeLog::Forward forward_change;
   };
 
   // (blocks) Opens the server's directories, which exist. Everything handed in outlives the role.
@@ -48,6 +50,7 @@ class ClusterRole {
 
   const conditions::Monitor* conditions() const { return whole_server_ ? &whole_server_->monitor() : nullptr; }
   server::Replica* server() { return server_.get(); }  // null: this agent is none
+  changes::Ledger& ledger() { return *changes_; }  // requires a server
   // Recovers the server, then listens for other agents, or goes to the servers.
   io::Task<Result<>> start();
   // Until it is stopped: tells servers which node this agent's is once that is known, and others where this server is.
@@ -92,11 +95,13 @@ class ClusterRole {
 
   const Settings& settings_;
   Parts parts_;
-  std::unique_ptr<io::Directory> directory_, raft_directory_;
+  std::unique_ptr<io::Directory> directory_, raft_directory_, changes_directory_;
   std::unique_ptr<connections::Pool> conn_pool_;
   std::unique_ptr<server::Replica> server_;
   std::unique_ptr<WholeServer> whole_server_;
   std::unique_ptr<netboot::Service> netboot_;
+  std::unique_ptr<changes::ChangeLog> changes_;
+  io::Scope keeping_changes_{parts_.loop};
   bool restart_planned_ = false;
   std::vector<std::string> heard_servers_, found_servers_;  // by the last heartbeat, and by the last search
   bool rpc_listens_ = false;

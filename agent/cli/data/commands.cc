@@ -8,13 +8,24 @@ namespace {
 std::vector<Command> log_rows() {
   const Spec job{"job", kText, "only this job, with its periodic and dispatched runs"};
   const Spec alloc{"alloc", kText, "only this allocation"};
+  const Spec since{"since", kText, "from a duration ago, such as 15m, or from an RFC 3339 time"};
+  const Spec until{"until", kText, "up to a duration ago, or up to an RFC 3339 time"};
+  const std::vector<Spec> changes{
+      {"actor", kText, "only those with this in the token's name, its accessor or the address"},
+      {"object", kText, "only those with this in the object or the action"},
+      {"kind", kText, "only change, shell, secret, refusal or condition"},
+      since,
+      until,
+      kTail,
+      kJson,
+  };
   const std::vector<Spec> search{
       job,
       alloc,
       kTask,
       {"node", kText, "only this node, by name or id"},
-      {"since", kText, "from a duration ago, such as 15m, or from an RFC 3339 time"},
-      {"until", kText, "up to a duration ago, or up to an RFC 3339 time"},
+      since,
+      until,
       {"stdout", kSwitch, "only standard output"},
       {"stderr", kSwitch, "only standard error"},
       {"i", kSwitch, "ignore case"},
@@ -24,7 +35,8 @@ std::vector<Command> log_rows() {
   };
 
   return {
-      {"log", "", "the output of tasks across the cluster"},
+      {"log", "", "the output of tasks across the cluster, and who did what"},
+      {"log changes", "", "show who did what, and the conditions that began and ended", changes, log_changes},
       {"log failures", "", "show the last lines of failed tasks", {job, alloc, kJson}, log_failures},
       {"log search", "[pattern]", "find lines by a regular expression, merged by time", search, log_search},
   };

@@ -9,6 +9,7 @@ namespace steppe::cli {
 // Adds the commands of this folder, with their words and flags.
 void add_data_commands(std::vector<Command>& all);
 
+io::Task<int> log_changes(Context& context, const Flags& flags);
 io::Task<int> log_search(Context& context, const Flags& flags);
 io::Task<int> log_failures(Context& context, const Flags& flags);
 io::Task<int> schedule_set(Context& context, const Flags& flags);

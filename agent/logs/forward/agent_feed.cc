@@ -26,15 +26,23 @@ Line AgentFeed::take_oldest() {
 void AgentFeed::write(const log::Record& record) {
   const std::string rendered = log::render(record);
   const std::string_view without_time = trim(rendered).substr(rendered.find(' ') + 1, kLongestLine);
+  add({record.time, severity_of(record.level), std::string(without_time)}, Worth::kFull);
+}
 
+void AgentFeed::add(Line line, Worth worth) {
   const std::lock_guard lock(mutex_);
-  lines_.push_back({record.time, severity_of(record.level), std::string(without_time)});
-  bytes_ += without_time.size();
+  if (worth == Worth::kMinor && bytes_ > kMostWaitingBytes / 2) {
+    ++dropped_;
+    return;
+  }
+
+  bytes_ += line.text.size();
+  lines_.push_back(std::move(line));
   for (; bytes_ > kMostWaitingBytes; ++dropped_) take_oldest();
 }
 
 Result<Batch> AgentFeed::next() {
-  Batch batch{.groups = {{"steppe", {{"source", "agent"}}}}, .dropped = stalled()};
+  Batch batch{.groups = {{"steppe", {{"source", source_}}}}, .dropped = stalled()};
   std::vector<Line>& lines = batch.groups[0].lines;
 
   const std::lock_guard lock(mutex_);

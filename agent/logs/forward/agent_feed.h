@@ -7,10 +7,18 @@
 
 namespace steppe::logs {
 
-// The agent's own log. Lines wait in memory, and beyond a mebibyte the oldest are dropped. Thread-safe.
+// Lines that the agent itself writes: its log, or its records of changes. They wait in memory, and beyond a mebibyte the
+// oldest are dropped. Thread-safe.
 class AgentFeed final : public Feed, public log::Sink {
  public:
+  enum class Worth : uint8_t { kFull, kMinor };
+
+  // `source` is the label of its lines.
+  explicit AgentFeed(std::string source = "agent") : source_(std::move(source)) {}
+
   void write(const log::Record& record) override;
+  // A minor line displaces no other: it is dropped while the buffer is half full.
+  void add(Line line, Worth worth);
 
   Result<Batch> next() override;
   uint64_t stalled() override;
@@ -18,6 +26,7 @@ class AgentFeed final : public Feed, public log::Sink {
  private:
   Line take_oldest();
 
+  const std::string source_;
   std::mutex mutex_;  // for all below
   std::deque<Line> lines_;
   size_t bytes_ = 0;

@@ -34,7 +34,7 @@ struct Receiver {
   int facility = 3;  // daemon
   std::string tenant = {};  // Loki's X-Scope-OrgID
   Labels labels = {};
-  bool tasks = true, agent = true, kernel = false;
+  bool tasks = true, agent = true, kernel = false, changes = false;
   std::optional<Duration> batch_interval = {};  // the least time between two sends; absent: by the kind of node
 };
 

@@ -103,8 +103,9 @@ class ConsoleCall {
 
     schema::AdminTokenRequest request;
     request.set_member_secret(own->member_secret());
-    const endpoint::CallContext context{
-        .home = &parts_.loop, .peer = {.role = endpoint::CertificateRole::kServer}, .deadline = deadline()};
+    const endpoint::CallContext context{.home = &parts_.loop,
+                                        .peer = {.role = endpoint::CertificateRole::kServer, .address = "console"},
+                                        .deadline = deadline()};
     STEPPE_CO_TRY(const auto reply,
                   co_await parts_.cluster.call<endpoint::Method::kClusterAdminToken>(request, context));
     log_token(reply->accessor_id());

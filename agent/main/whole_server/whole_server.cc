@@ -106,7 +106,7 @@ class AssembledServer final : public WholeServer {
     co_await duties_.join();
   }
 
-  const conditions::Monitor& monitor() const override { return monitor_; }
+  conditions::Monitor& monitor() override { return monitor_; }
   rollout::Service& rollouts() override { return rollouts_; }
 
  private:

@@ -17,8 +17,8 @@ class Monitor;
 namespace steppe::agent {
 
 // A replica with every subject that a server has. The agent and the simulation both get theirs from assemble_server(),
-// so a new method or duty is added only there. Two things need a real host, and stay with the agent: network boot, and
-// the duty "authority", which reads the member's enrollment file. Loop thread only.
+// so a new method or duty is added only there. Three things stay with the agent: network boot, the duty "authority", which
+// reads the member's enrollment file, and the records of changes, which also get the agent's own calls. Loop thread only.
 class WholeServer {
  public:
   // All references outlive the server. The replica's `find_service` is set already.
@@ -40,7 +40,7 @@ class WholeServer {
   // May be called whether or not start() has succeeded.
   virtual io::Task<void> stop() = 0;
 
-  virtual const conditions::Monitor& monitor() const = 0;
+  virtual conditions::Monitor& monitor() = 0;
   virtual rollout::Service& rollouts() = 0;
 };
 

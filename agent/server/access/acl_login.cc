@@ -268,6 +268,9 @@ AclMethods::Done AclMethods::bind(const schema::ACLAuthMethod& method, const sch
                 acl::fill_in(method.token_name_format(), values).wrap("failed to generate ACL token name"));
   STEPPE_CO_TRY(const Duration life, acl::read_duration(method.max_token_ttl()));
   token.set_name(to_utf8(name.substr(0, kLongestAclText)));
+  for (const char* claim : {"email", "preferred_username", "sub"}) {
+    if (token.login().empty()) token.set_login(to_utf8(acl::member(claims, claim).text().substr(0, kLongestAclText)));
+  }
   token.set_global(method.token_locality() == "global");
   token.set_create_time(core_.loop.wall().unix_ns);
   token.set_expiration_time(token.create_time() + std::min(life.count(), INT64_MAX - token.create_time()));

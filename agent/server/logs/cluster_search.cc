@@ -7,6 +7,7 @@
 #include "agent/logs/pages.h"
 #include "agent/logs/pattern.h"
 #include "agent/logs/search.h"
+#include "agent/logs/span.h"
 #include "agent/schema/codec.h"
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/logs/page_merge.h"
@@ -25,16 +26,6 @@ constexpr size_t kLeastPageLines = 16;
 constexpr Duration kNodeLimit = std::chrono::seconds(15), kRoundLimit = std::chrono::seconds(60);
 constexpr Duration kFollowPeriod = std::chrono::seconds(1), kFollowNodeLimit = std::chrono::seconds(5);
 
-// 0 for the empty text.
-Result<int64_t> parse_moment(std::string_view name, const std::string& text, WallTime now) {
-  if (text.empty()) return int64_t{0};
-  if (const auto ago = parse_duration(text); ago.ok() && ago->count() >= 0)
-    return std::max<int64_t>(1, now.unix_ns - ago->count());
-  if (const auto time = parse_rfc3339(text); time.ok()) return std::clamp<int64_t>(time->unix_ns, 1, INT64_MAX / 2);
-  return Error(Code::kInvalid,
-               std::format("{} must be a duration such as 15m, or a time such as 2026-01-31T08:00:00Z", name));
-}
-
 Result<uint64_t> parse_tail(const schema::OutputSearchRequest& search) {
   if (!search.pattern().empty() || !search.until().empty() || search.limit() != 0)
     return Error(Code::kInvalid, "tail cannot be used with a pattern, until or a limit");
@@ -51,13 +42,10 @@ Result<schema::NodeOutputRequest> node_request(const schema::OutputSearchRequest
     return Error(Code::kInvalid, "stream must be stdout or stderr");
   if (search.follow() && !search.until().empty()) return Error(Code::kInvalid, "until cannot be used while following");
 
-  STEPPE_TRY(const int64_t since, parse_moment("since", search.since(), now));
-  STEPPE_TRY(const int64_t until, parse_moment("until", search.until(), now));
-  if (until != 0 && until < since) return Error(Code::kInvalid, "until is earlier than since");
-
+  STEPPE_TRY(const logs::Span span, logs::parse_span(search.since(), search.until(), now));
   schema::NodeOutputRequest out;
-  out.set_since(since);
-  out.set_until(until);
+  out.set_since(span.since);
+  out.set_until(span.until);
   *out.mutable_search() = search;
   out.mutable_search()->clear_query();  // it may hold the caller's token
   if (search.limit() == 0) out.mutable_search()->set_limit(logs::kDefaultLines);

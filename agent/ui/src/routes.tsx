@@ -32,6 +32,7 @@ const OTHERS = new Map<string, Shown>([
   ["health", lazy(() => import("./pages/health"))],
   ["keys", lazy(() => import("./pages/keys"))],
   ["logs", lazy(() => import("./pages/log_search"))],
+  ["changes", lazy(() => import("./pages/changes"))],
   ["storage", lazy(() => import("./pages/volumes"))],
   ["backups", lazy(() => import("./pages/backups"))],
   ["content", lazy(() => import("./pages/content"))],

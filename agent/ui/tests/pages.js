@@ -1,4 +1,4 @@
-// pages.js [PATTERN]: fills a cluster, then checks and photographs each page whose name matches, in four forms.
+// pages.js [PATTERN]: fills a cluster, then checks and photographs each page whose name matches, in five forms.
 import { agent, call, launch, openPage, person, rootToken, runJob, until } from "./browser.js";
 import { photograph } from "./screenshots.js";
 
@@ -146,6 +146,7 @@ const PAGES = {
   policy: ["administration/policies/deploy", "write"],
   roles: ["administration/roles", "developers", () => confirm("Create", { Name: "developers", deploy: true })],
   token: ["settings/tokens", "Sign out"],
+  changes: ["changes", "ACL.UpsertPolicies"],
   overview: ["", "cannot be placed"],
 };
 

@@ -3,7 +3,7 @@ import { accessibilityFindings, sleep } from "./browser.js";
 const SIZES = { phone: { width: 390, height: 800 }, desktop: { width: 1366, height: 760 } };
 
 /**
- * Writes four screenshots to build/screenshots. Returns what is wrong with the page in any of those forms.
+ * Writes five screenshots to build/screenshots. Returns what is wrong with the page in any of those forms.
  * `unscrolled` selects what must not scroll sideways.
  */
 export async function photograph(page, name, unscrolled = "html") {
@@ -25,5 +25,9 @@ export async function photograph(page, name, unscrolled = "html") {
     )
       findings.push(`${name} is too wide for a ${size}`);
   }
+
+  await page.evaluate(() => (document.documentElement.style.fontSize = "200%"));
+  await page.screenshot({ path: `/src/build/screenshots/${name}-large-text.png`, fullPage: true });
+  await page.evaluate(() => (document.documentElement.style.fontSize = ""));
   return findings;
 }

@@ -43,6 +43,7 @@ example reference-security 'keyring generate' '' OLD_KEY "$(query agent/keyring/
 
 example reference-joining 'token create' '' 'revoke ID' "revoke $(steppe cluster token list | awk 'NR == 2 {print $1}')"
 steppe cluster ca show >steppe-ca.crt
+example access 'log changes' 'Time +Actor|No records'
 host=c1 token=$NOMAD_TOKEN example access 'context add' home 10.0.0.1 "${address[s1]}"
 example access 'context env' 'env:NOMAD_ADDR' 'ssh root@HOST' sudo '| Out-String | Invoke-Expression' ''
 

@@ -136,6 +136,7 @@ expect_text "a login" 'Name *= ann' as "" ask c1 steppe login -method ci -login-
 by_jwt=$(secret_of out)
 expect_text "has the role" 'ID *= hello' as "$by_jwt" steppe job status hello
 expect_text "and no more" 'Permission denied' as "$by_jwt" steppe acl token list
+until_text "its records name the person" '^[^ ]+ +ann \(.* ACL.ListTokens .* denied' steppe log changes -kind refusal
 expect_text "a JWT for somebody else" '401.*audience' as "" steppe login -method ci -login-token "$(on s1 curl -s "$provider/jwt?aud=other")"
 expect_text "a method for OIDC" 'Client Secret *= redacted' steppe acl auth-method create -name sso -type OIDC -default -token-locality local -max-token-ttl 10m \
   -config "{\"OIDCDiscoveryURL\": \"$provider\", \"OIDCClientID\": \"cluster\", \"OIDCClientSecret\": \"$client_secret\", \"OIDCEnablePKCE\": true,

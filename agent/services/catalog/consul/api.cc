@@ -76,7 +76,7 @@ void Api::add_methods(endpoint::Dispatcher& dispatcher) {
 endpoint::CallContext Api::context(const Exchange& exchange, Duration limit) const {
   return {.home = &loop_,
           .token = token_of(exchange.request),
-          .peer = {.role = endpoint::CertificateRole::kClient},
+          .peer = {.role = endpoint::CertificateRole::kClient, .address = exchange.request.remote},
           .deadline = io::Deadline::in(loop_, limit, exchange.stop)};
 }
 

@@ -7,7 +7,7 @@ import { acls } from "../site";
 
 /** By heading: the first segment of each page's path, and its name. */
 const GROUPS = {
-  Monitoring: { "": "Overview", health: "Health", logs: "Logs" },
+  Monitoring: { "": "Overview", health: "Health", logs: "Logs", changes: "Changes" },
   Applications: {
     jobs: "Jobs",
     services: "Services",
