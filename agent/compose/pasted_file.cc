@@ -83,8 +83,10 @@ Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOp
 
   std::string name = pasted.name.empty() ? "app" : pasted.name;
   std::erase_if(name, [](char c) { return c == '/' || c == '.'; });
-  const LoadOptions options{
-      .working_directory = "/pasted/" + name, .files = {"compose.yaml"}, .deployed_tasks = recorded.deployed_tasks};
+  const LoadOptions options{.working_directory = "/pasted/" + name,
+                            .files = {"compose.yaml"},
+                            .name = pasted.forces_name ? pasted.name : "",
+                            .deployed_tasks = recorded.deployed_tasks};
   PastedFiles files(pasted, options.working_directory);
   STEPPE_TRY(const Project project, load_project(options, files));
 
@@ -106,7 +108,6 @@ Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOp
   STEPPE_TRY(Translation out, std::move(translated));
   if (!out.uploads.empty())
     return {Code::kInvalid, std::format("{} must be uploaded: {}", out.uploads[0], kUseTheCommand)};
-  for (const Need& need : out.needs) out.notes.push_back(need.text);
   return out;
 }
 

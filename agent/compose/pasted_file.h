@@ -11,9 +11,10 @@ namespace steppe::compose {
 struct PastedFile {
   std::string compose, env;
   std::string name;  // of the project, unless the texts give one
+  bool forces_name = false;  // `name` holds even then
 };
 
-// Reads no file. Refuses what needs the project's folder: builds, and binds that may be uploads. Its needs are notes.
+// Reads no file. Refuses what needs the project's folder: builds, and binds that may be uploads.
 Result<Translation> translate_pasted(const PastedFile& pasted, const TranslateOptions& recorded = {});
 
 // Returns two texts that give `translation`, or nothing if the project needs more. Of .env they have only the entries that

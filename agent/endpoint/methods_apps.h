@@ -1,10 +1,12 @@
 #pragma once
 
-// Rows of methods.h: Compose files, the cluster's folder and the ingress. The handlers of Folder.* and Ingress.Status
-// judge each object by its own rights.
+// Rows of methods.h: Compose files, the readers of variables, the cluster's folder and the ingress. The handlers of
+// Variables.Readers, Folder.* and Ingress.Status judge each object by its own rights.
 // clang-format off
 #define STEPPE_APP_METHODS(X) \
   X(ComposeConvert, "Compose.Convert", kWrite, kHere, ComposeConvertRequest, ComposeConvertReply, kRequest, kClient, kScarceJob, kParseJob, kSubmitJob) \
+  X(ComposeOpen, "Compose.Open", kWrite, kHere, ComposeConvertRequest, ComposeOpenReply, kRequest, kClient, kScarceJob, kParseJob, kSubmitJob) \
+  X(VariablesReaders, "Variables.Readers", kRead, kFresh, VariableReadersRequest, VariableReadersReply, kRequest, kClient, kSmall) \
   X(FolderPlan, "Folder.Plan", kWrite, kLeader, FolderRequest, FolderReply, kNone, kClient, kScarceJob, kAnyToken) \
   X(FolderApply, "Folder.Apply", kWrite, kLeader, FolderRequest, FolderReply, kNone, kClient, kScarceJob, kAnyToken) \
   X(FolderWait, "Folder.Wait", kWrite, kLeader, FolderRequest, FolderReply, kNone, kClient, kJob, kAnyToken) \

@@ -4,7 +4,8 @@
 
 namespace steppe::agent {
 
-// Registers Compose.Convert. It works on the thread pool, while it holds `parsing`. Both outlive the dispatcher's calls.
+// Registers Compose.Convert and Compose.Open. They work on the thread pool, while they hold `parsing`. The references
+// outlive the dispatcher's calls.
 void serve_compose(io::Loop& loop, io::Permits& parsing, endpoint::Dispatcher& dispatcher);
 
 }  // namespace steppe::agent

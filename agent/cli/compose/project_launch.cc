@@ -443,8 +443,10 @@ io::Task<std::optional<int>> ProjectLaunch::submit() {
   }
   if (is_one_off()) co_return std::nullopt;
 
-  if (!scope_.keeps_running)
-    co_await store_source(context_, project_.name, source_of(project_, options_, translation_, files_), source_);
+  if (!scope_.keeps_running) {
+    co_await store_source(context_, project_.name, source_of(project_, options_, translation_, files_),
+                          translation_.job_text, source_);
+  }
   if (!reply_.warnings().empty()) context_.ui().warn(reply_.warnings());
   tell_moved_images(context_, reply_);
   co_return std::nullopt;

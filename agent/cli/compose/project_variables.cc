@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/cli/compose/local_project.h"
+#include "agent/compose/kept_sources.h"
 #include "agent/compose/pasted_file.h"
 #include "agent/schema/tenancy.pb.h"
 
@@ -59,7 +60,9 @@ io::Task<compose::Items> read_source(Context& context, std::string project) {
   co_return compose::Items(variable.items().begin(), variable.items().end());
 }
 
-io::Task<void> store_source(Context& context, std::string project, compose::Items items, const compose::Items& stored) {
+io::Task<void> store_source(Context& context, std::string project, compose::Items items, std::string job_text,
+                            const compose::Items& stored) {
+  if (!items.empty()) items = compose::keep_source(stored, {items["Compose"], items["Env"]}, job_text);
   if (items == stored) co_return;
 
   if (!items.empty()) {

@@ -28,8 +28,9 @@ io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& con
 compose::Items source_of(const compose::Project& project, const compose::TranslateOptions& options,
                          const compose::Translation& translation, compose::Files& files);
 io::Task<compose::Items> read_source(Context& context, std::string project);
-// `stored` is from read_source().
-io::Task<void> store_source(Context& context, std::string project, compose::Items items, const compose::Items& stored);
+// `items` is from source_of(), and `stored` from read_source().
+io::Task<void> store_source(Context& context, std::string project, compose::Items items, std::string job_text,
+                            const compose::Items& stored);
 std::string source_route(const std::string& project);
 io::Task<void> delete_source(Context& context, std::string project);
 

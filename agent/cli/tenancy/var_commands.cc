@@ -13,6 +13,7 @@
 #include "agent/cli/core/spec_file.h"
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/tenancy/commands.h"
+#include "agent/cli/tenancy/variable_readers.h"
 #include "agent/model/advice/command_line.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
@@ -447,6 +448,7 @@ io::Task<int> var_put(Context& context, const Flags& flags) {
     context.ui().warn("Removed the items that were not given: " + lost);
   warn_of_keys(context.ui(), *draft, flags);
   co_await warn_of_missing_space(context, draft->space.empty() ? context.options().space : draft->space);
+  co_await warn_of_old_values(context, draft->space, draft->path);
   if (form != "none") co_return show_variable(context, flags, form, done->body);
   const Result<gotemplate::Value> made = read_api_data(done->body, "Variable", DataUse::kJson);
   context.ui().line(std::format("Created variable \"{}\" with modify index {}", draft->path,
@@ -479,6 +481,7 @@ io::Task<int> var_patch(Context& context, const Flags& flags) {
 
     warn_of_keys(context.ui(), patch, flags);
     context.ui().line(std::format("Changed variable \"{}\" with modify index {}", patch.path, written->index));
+    co_await warn_of_old_values(context, patch.space, patch.path);
     co_return 0;
   }
   co_return usage(context, "The variable is locked, or others keep changing it. Try again later.");

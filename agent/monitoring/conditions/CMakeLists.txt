@@ -7,7 +7,7 @@ steppe_room(agent/monitoring/conditions
         agent/model/disks agent/model/standby agent/http agent/lib/shell agent/server/keyring
         agent/model/groups agent/server/names agent/services/catalog
         agent/state/edge
-        agent/ingress agent/monitoring/causes
+        agent/ingress agent/monitoring/causes agent/monitoring/secrets
         agent/server/access
         agent/server/content agent/server/rights agent/acl/reads
         agent/server/nodes

@@ -32,4 +32,11 @@ void examine_schedules(const schema::Job& job, Findings& out);
 // Whether a task of the job is paused. Decodes the job's running allocations.
 bool has_paused_instance(const state::Snapshot& snapshot, const Subject& job);
 
+struct JobHistory;
+
+// Adds the tasks that run with a value that its variable no longer has, and returns their allocations. It sets
+// `history.variables`, and expects the other members as the last examination has left them. In secret_conditions.cc.
+std::set<AllocId> examine_secrets(const state::Snapshot& snapshot, const state::JobView& job, JobHistory& history,
+                                  Findings& out);
+
 }  // namespace steppe::conditions

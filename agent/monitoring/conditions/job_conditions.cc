@@ -672,7 +672,9 @@ Findings examine_job(const state::Snapshot& snapshot, const Subject& subject, Wa
     examine_runs(snapshot, *job, now, history, out);
     history = {};
   } else {
-    history.suspects = JobExamination(snapshot, *job, now, history, out).run();
+    std::set<AllocId> suspects = JobExamination(snapshot, *job, now, history, out).run();
+    suspects.merge(examine_secrets(snapshot, *job, history, out));
+    history.suspects = std::move(suspects);
     history.index = snapshot.index();
   }
   return out;

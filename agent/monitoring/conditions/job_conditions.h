@@ -13,6 +13,7 @@ namespace steppe::conditions {
 struct JobHistory {
   uint64_t index = 0;  // an allocation that was fine then, and has not changed since, is not decoded again
   std::set<AllocId> suspects;  // the others. The caller adds those whose services have changed.
+  std::set<std::string> variables;  // the ids of those whose change can leave a task with an old value
   std::set<std::string> active;  // ids of the job's conditions; set by the caller
   rights::Acls acls = rights::Acls::kOff;  // is set by the caller too
 };

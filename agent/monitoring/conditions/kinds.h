@@ -57,6 +57,8 @@ inline constexpr Kind kPortReserved{"port-reserved", kWarning};
 // A task uses a variable of the agent's environment that it does not get. See
 // docs/reference/job-rights.md#the-agents-environment.
 inline constexpr Kind kVariableWithheld{"variable-withheld", kWarning};
+// A task runs with a value that its variable no longer has. See docs/secrets.md#change-a-secret.
+inline constexpr Kind kSecretOutdated{"secret-outdated", kWarning};
 // All servers are upgraded, and features wait until you finalize. See docs/upgrading.md#finalize.
 inline constexpr Kind kUpgradeNotFinal{"upgrade-not-final", kInfo, std::chrono::seconds(5)};
 // A task waits for another allocation to stop. See docs/reference/homes.md#one-writer-at-a-time.
@@ -249,6 +251,6 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServ
                                   kServerDiskSlow,   kServerStarved,       kAddressUnanswered,  kAddressConflict,
                                   kRouteUnreachable, kRouteDegraded,       kLoginBypassed,      kMachineBehind,
                                   kScheduleIgnored,  kMachineTakenBack,    kAgentTooOld,        kClusterOpen,
-                                  kNodeFilling,      kBindConflict};
+                                  kNodeFilling,      kBindConflict,        kSecretOutdated};
 
 }  // namespace steppe::conditions

@@ -106,6 +106,12 @@ io::Task<Result<>> Monitor::mark_changes(server::DutyPass& pass) {
     const auto history = alloc ? histories_.find(Subject::job(alloc->ns(), alloc->job_id())) : histories_.end();
     if (history != histories_.end()) history->second.suspects.insert(alloc->id());
   }
+  if (changes.has_keys(tables::kVariables)) {
+    const auto is_written = [&](const std::string& id) { return changes.keys(tables::kVariables).contains(id); };
+    for (const auto& [job, history] : histories_) {
+      if (std::ranges::any_of(history.variables, is_written)) marked_.insert(job);
+    }
+  }
   for (const NodeId& node : changes.nodes) {
     STEPPE_CO_TRY_VOID(co_await pass.yield());
     mark_node(core_.store.snapshot(), node, changes);

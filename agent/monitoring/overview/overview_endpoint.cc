@@ -1,10 +1,12 @@
 #include "agent/monitoring/overview/overview_endpoint.h"
 
+#include "agent/endpoint/denial.h"
 #include "agent/monitoring/overview/checklist.h"
 #include "agent/monitoring/overview/job_addresses.h"
 #include "agent/monitoring/overview/job_data.h"
 #include "agent/monitoring/overview/job_secrets.h"
 #include "agent/monitoring/overview/job_state.h"
+#include "agent/monitoring/secrets/variable_readers.h"
 #include "agent/schema/agent.pb.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
@@ -17,6 +19,7 @@ namespace steppe::overview {
 void OverviewEndpoint::add_methods(endpoint::Dispatcher& dispatcher) {
   const server::LedMethods methods{dispatcher, core_, *this};
   methods.add<endpoint::Method::kJobOverview>(&OverviewEndpoint::of_job);
+  methods.add<endpoint::Method::kVariablesReaders>(&OverviewEndpoint::readers);
   methods.add<endpoint::Method::kChecklistGet>(&OverviewEndpoint::checklist);
   methods.add<endpoint::Method::kChecklistDismiss>(&OverviewEndpoint::dismiss);
 }
@@ -54,6 +57,24 @@ OverviewEndpoint::Done OverviewEndpoint::of_job(const schema::JobSpecificRequest
 
   // Its cost grows with allocations, homes and runs, which the job's size does not tell.
   reply = co_await server::run_by_size(core_, SIZE_MAX, describe);
+  server::set_meta(core_, snapshot.index(), reply.mutable_meta());
+  co_return endpoint::Outcome<>();
+}
+
+OverviewEndpoint::Done OverviewEndpoint::readers(const schema::VariableReadersRequest& request,
+                                                 const endpoint::Call& call, schema::VariableReadersReply& reply) {
+  using enum endpoint::VariableAccess;
+  const std::string& path = request.variable_path();
+  if (path.empty()) co_return endpoint::bad_request("missing variable path");
+
+  const endpoint::Identity& who = call.identity();
+  const auto holds = [&](endpoint::VariableAccess access) { return who.allows_variable(access, call.space(), path); };
+  if (!holds(kList) && !holds(kRead) && !holds(kWrite) && !holds(kDestroy))
+    co_return endpoint::denied(who, endpoint::lack_of_variable(kRead, call.space(), path));
+
+  const state::Snapshot snapshot = core_.store.snapshot();
+  auto find = [&] { return secrets::readers_of(snapshot, call.space(), path, who); };
+  reply = co_await server::run_by_size(core_, SIZE_MAX, find);
   server::set_meta(core_, snapshot.index(), reply.mutable_meta());
   co_return endpoint::Outcome<>();
 }

@@ -9,7 +9,8 @@
 
 namespace steppe::overview {
 
-// Serves a job's overview and the checklist. Their sentences are made here, so the command line and the UI agree.
+// Serves a job's overview, a variable's readers and the checklist. Their sentences are made here, so the command line
+// and the UI agree.
 class OverviewEndpoint {
  public:
   using Members = std::function<std::vector<server::MemberHealth>()>;
@@ -23,6 +24,8 @@ class OverviewEndpoint {
   using Done = io::Task<endpoint::Outcome<>>;
 
   Done of_job(const schema::JobSpecificRequest& request, const endpoint::Call& call, schema::JobOverviewReply& reply);
+  Done readers(const schema::VariableReadersRequest& request, const endpoint::Call& call,
+               schema::VariableReadersReply& reply);
   Done checklist(const schema::EmptyRequest& request, const endpoint::Call& call, schema::ChecklistReply& reply);
   Done dismiss(const schema::ChecklistRequest& request, const endpoint::Call& call, schema::ChecklistReply& reply);
   Done fill(schema::ChecklistReply& reply);

@@ -85,6 +85,7 @@ std::vector<TableWatch> watches_of_conditions() {
       keys_of(Table::kNodes).only_if(changes_agent_ports).changes_only(),
       keys_of(tables::kContentBlobs),
       keys_of(tables::kServices).changes_only(),
+      keys_of(tables::kVariables).changes_only(),
   };
 
   const std::vector<TableName> of_jobs{Table::kAllocs,

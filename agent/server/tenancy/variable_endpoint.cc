@@ -9,6 +9,7 @@
 #include "agent/server/core/namespace_rules.h"
 #include "agent/server/core/page.h"
 #include "agent/server/core/query.h"
+#include "agent/server/tenancy/item_times.h"
 #include "agent/server/tenancy/quota_rules.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
@@ -308,11 +309,17 @@ VariableEndpoint::Verdict VariableEndpoint::judge_put(const Order& order, const 
   // Clients tell versions apart by this time: it rises whatever the clock does.
   record.set_modify_time(std::max(core_.loop.wall().unix_ns, before.modify_time() + 1));
   record.set_create_time(row ? before.create_time() : record.modify_time());
+  *record.mutable_item_times() = before.item_times();
   const std::string id = variable_id(sent.namespace_(), sent.path());
   schema::ItemWrite write;
   if (row && sent.items().empty()) {  // a lock alone leaves the items as they are
     write = with_clear_part(tables::kVariables, row->item, record.SerializeAsString());
   } else {
+    // A variable whose key is gone can be replaced, and all its items are then new.
+    schema::Variable replaced;
+    if (row) (void)open_variable(*core_.keyring, *row, replaced);
+    note_item_times(replaced, sent, record);
+
     schema::VariableItems items;
     *items.mutable_values() = sent.items();
     const Secret clear(items.SerializeAsString());
