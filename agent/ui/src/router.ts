@@ -53,17 +53,18 @@ export function useParameter(name: string, otherwise = ""): [string, (value: str
 }
 
 /** Slashes stay as they are where they can: some proxies decode %2F, and the agent would then misjudge the page's depth. */
-export function jobLink(id: string, namespace: string): string {
-  const parts = id.split("/");
+function nameSegments(name: string): string {
+  const parts = name.split("/");
   const plain = parts.every((part) => !/^\.{0,2}$/.test(part));
-  return `jobs/${(plain ? parts : [id]).map(encodeURIComponent).join("/")}@${namespace}`;
+  return (plain ? parts : [name]).map(encodeURIComponent).join("/");
 }
+export const jobLink = (id: string, namespace: string) => `jobs/${nameSegments(id)}@${namespace}`;
 export const serviceLink = (name: string, namespace: string) => `services/${encodeURIComponent(name)}@${namespace}`;
 export const nodeLink = (id: string) => `clients/${id}`;
 export const allocationLink = (id: string) => `allocations/${id}`;
 export const encodePath = (path: string) => path.split("/").map(encodeURIComponent).join("/");
 export const variableLink = ({ Path, Namespace }: { Path: string; Namespace: string }) =>
-  `variables/var/${encodePath(Path)}@${Namespace}`;
+  `variables/var/${nameSegments(Path)}@${Namespace}`;
 
 /** Reads "NAME@NAMESPACE", or "NAME" with the parameter "namespace". */
 export function useNamespacedName(segment: string): { ID: string; Namespace: string } {

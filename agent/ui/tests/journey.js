@@ -83,6 +83,7 @@ const steps = {
     await page.getByLabel("Variables").fill(WORKING);
     await accessible();
     await press("Plan");
+    await page.getByText("The new job, with all its defaults").click();
     await see("All allocations can be placed");
     await see('+     command = "/bin/sh"');
     await press("Run");
@@ -161,7 +162,7 @@ const steps = {
   async "it is reverted"() {
     await follow("web");
     await tab("Versions");
-    await see("count = 2 → 1");
+    await see("count = 1 → 2");
     await accessible();
     await confirm("Revert");
     await see("Deployment of version 3");

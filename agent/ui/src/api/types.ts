@@ -13,13 +13,15 @@ export interface TaskGroup {
   Name: string;
   Count: number;
   Meta?: Table<string>;
+  Scaling?: { Min: number | null } | null;
+  Volumes?: Table<{ Source: string; ReadOnly: boolean; PerAlloc: boolean }>;
   Networks: List<{ DynamicPorts: List<unknown>; ReservedPorts: List<unknown> }>;
   Services: List<Service>;
   Tasks: {
     Name: string;
     Driver: string;
     Meta?: Table<string>;
-    Config: { image?: unknown } | null;
+    Config: { image?: unknown; mount?: { type?: string; source?: string; readonly?: boolean }[] } | null;
     Actions: List<{ Name: string; Command: string; Args: List<string> }>;
     Services: List<Service>;
     Resources: { CPU: number; MemoryMB: number };
@@ -46,7 +48,7 @@ export interface Job extends JobName {
   Meta: Table<string>;
   TaskGroups: TaskGroup[];
   VersionTag?: { Name: string } | null;
-  Periodic: { Spec: string; Specs: List<string> } | null;
+  Periodic: { Spec: string; Specs: List<string>; ProhibitOverlap: boolean } | null;
   ParameterizedJob: { Payload: string; MetaRequired: List<string>; MetaOptional: List<string> } | null;
 }
 /** A row of /v1/jobs/overview. */

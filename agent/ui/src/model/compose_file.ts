@@ -2,10 +2,11 @@
 //
 // All versions of a service read one variable. As with `compose up` (agent/compose/variable_plan.h), an item that a
 // version reads is never overwritten: a changed value gets a new item, such as PASSWORD__2.
-import { api, put, remove } from "../api/http";
+import { api, ApiError, put } from "../api/http";
 import { find } from "../api/socket";
 import type { Job, JobName, Variable } from "../api/types";
-import { jobPath } from "./job_actions";
+import { jobPath, latestFile } from "./job_actions";
+import { deleteVariable, variableRoute, writeVariable } from "./variables";
 
 type Items = Record<string, string>;
 
@@ -14,28 +15,33 @@ export interface Source {
   Env: string;
 }
 
-interface Converted {
-  Name: string;
-  Losses: string[];
+/** The plan that `compose up` shows. */
+interface Translation {
   JobHCL: string;
-  Variables: { Path: string; Items: Items }[];
+  Losses: string[];
+  Needs: string[];
   Notes: string[];
 }
 
-export interface Project {
-  name: JobName;
-  source: Source;
+interface Converted extends Translation {
+  Name: string;
+  Variables: { Path: string; Items: Items }[];
+  Kept: Items | null;
+}
+
+/** What a variable is to have, with the index that it had. */
+type Write = Variable & { Items: Items };
+
+export interface Project extends Translation {
   /** Whether it updates a project that the cluster has. */
   exists: boolean;
-  /** The plan that `compose up` shows. */
-  Losses: string[];
-  JobHCL: string;
-  Notes: string[];
-  /** The variables that must change before the job runs, each with the index that it had. */
-  writes: { route: string; Items: Items; index: number }[];
+  /** The variables that must change before the job runs. */
+  writes: Write[];
+  /** The variable that keeps the file and its .env, which may have secrets. No task reads it. */
+  kept: Write;
 }
 
-export const isCompose = (source: string) => /^\uFEFF?services:/m.test(source) && !/^\s*job\s+"/m.test(source);
+export const isCompose = (source: string) => /^\uFEFF?[ \t]*services:/m.test(source) && !/^\s*job\s+"/m.test(source);
 
 /** Matches an item's name where a task reads it. */
 const ITEM = /(\$\{secret\.compose\.|" \}\}\{\{ \.)(\w+)(?=\}|\.Value)/g;
@@ -73,8 +79,41 @@ function planVariable(wanted: Items, stored: Items, isRead: (item: string) => bo
   return { names, items };
 }
 
-const translate = (namespace: string, body: Source & { Name: string; Job?: Job | undefined; Homes?: unknown[] }) =>
-  put<Converted>(api`/v1/compose/convert?namespace=${namespace}`, { ...body, Job: body.Job ?? {} });
+/** One that does not exist has no items, and the index 0. */
+async function readVariable(Namespace: string, Path: string): Promise<Write> {
+  const found = await find<Variable>(variableRoute({ Namespace, Path }));
+  return { Namespace, Path, ModifyIndex: found?.ModifyIndex ?? 0, Items: found?.Items ?? {} };
+}
+
+const isRefusal = (error: unknown) => error instanceof ApiError && error.status === 403;
+
+async function readIfAllowed(Namespace: string, Path: string): Promise<Write> {
+  try {
+    return await readVariable(Namespace, Path);
+  } catch (error) {
+    if (isRefusal(error)) return { Namespace, Path, ModifyIndex: 0, Items: {} };
+    throw error;
+  }
+}
+
+const readKept = ({ ID, Namespace }: JobName) => readIfAllowed(Namespace, `nomad/jobs/${ID}/~source`);
+
+/** The variables that the job's services read. */
+function readSecrets({ ID, Namespace, TaskGroups }: Job) {
+  const paths = TaskGroups.flatMap(({ Name, Tasks }) =>
+    Tasks.filter((task) => JSON.stringify(task).search(ITEM) >= 0).map((task) => `${ID}/${Name}/${task.Name}`),
+  );
+  return Promise.all(paths.map((path) => readIfAllowed(Namespace, `nomad/jobs/${path}`)));
+}
+
+const asSent = (variables: Write[]) => variables.map(({ Path, Items }) => ({ Path, Items }));
+
+/** Returns the texts of the version that has this job file, with the secrets that it reads now. */
+export async function openProject(job: Job, JobFile: string) {
+  const [kept, secrets] = await Promise.all([readKept(job), readSecrets(job)]);
+  const request = { Name: job.ID, Job: job, JobFile, Kept: kept.Items, Stored: asSent(secrets) };
+  return put<{ Source: Source | null; Notes: string[] }>(api`/v1/compose/open?namespace=${job.Namespace}`, request);
+}
 
 async function recordsOf(name: JobName) {
   const Homes = (await find<{ Homes?: unknown[] }>(jobPath(name, "/homes")))?.Homes ?? [];
@@ -90,48 +129,56 @@ async function freeName(Namespace: string) {
   }
 }
 
-/** Stores nothing. The plan then shows which tasks a changed secret replaces. */
-export async function convert(source: Source, wanted: string, namespace: string): Promise<Project> {
-  const draft = await translate(namespace, { ...source, Name: wanted || (await freeName(namespace)) });
-  const name = { ID: draft.Name, Namespace: namespace };
+/**
+ * Stores nothing. The plan then shows which tasks a changed secret replaces. A `wanted` name holds whatever the file
+ * says. A secret that is as in `Opened` keeps the value that it has in the cluster.
+ */
+export async function convert(source: Source, wanted: string, Namespace: string, Opened?: Source): Promise<Project> {
+  const translate = (request: object) =>
+    put<Converted>(api`/v1/compose/convert?namespace=${Namespace}`, { ...source, ...request });
+  const ID = wanted || (await translate({ Name: await freeName(Namespace) })).Name;
+  const name = { ID, Namespace };
   const { Job, Homes } = await recordsOf(name);
   if (Job && !Job.Meta?.steppe_compose)
-    throw new Error(`The job ${Job.ID} was not made from a Compose file. Give the project another name.`);
+    throw new Error(`The job ${ID} was not made from a Compose file. Give the project another name.`);
 
-  const converted = Job || Homes.length ? await translate(namespace, { ...source, Name: name.ID, Job, Homes }) : draft;
-  const { Notes, Losses } = converted;
-  const inUse = converted.Variables.length ? await itemsInUse(name.ID, namespace) : undefined;
-  let tasks = converted.JobHCL.split(/^(?= {4}task ")/m);
-  const writes: Project["writes"] = [];
+  const [kept, secrets, deployed] = await Promise.all([
+    readKept(name),
+    Job ? readSecrets(Job) : [],
+    Job && latestFile(name),
+  ]);
+  const records = { Job, Homes, Stored: asSent(secrets), Kept: kept.Items, JobFile: deployed?.file?.Source };
+  const request = { ...records, Name: ID, ForceName: true, Opened };
+  const draft = await translate(request);
+  const inUse = draft.Variables.length ? await itemsInUse(ID, Namespace) : undefined;
 
-  for (const { Path, Items } of converted.Variables) {
+  const writes: Write[] = [];
+  const ItemNames: Converted["Variables"] = [];
+  for (const { Path, Items } of draft.Variables) {
     const task = Path.split("/").at(-1);
-    const route = `/v1/var/${Path}` + api`?namespace=${namespace}`;
-    const stored = await find<Variable>(route);
-    const { names, items } = planVariable(Items, stored?.Items ?? {}, (item) => inUse?.has(`${task}/${item}`) ?? true);
-    if (inOrder(items) !== inOrder(stored?.Items ?? {}))
-      writes.push({ route, Items: items, index: stored?.ModifyIndex ?? 0 });
-
-    const rename = (_: string, before: string, item: string) => before + (names.get(item) ?? item);
-    tasks = tasks.map((text) => (text.startsWith(`    task "${task}"`) ? text.replace(ITEM, rename) : text));
+    const stored = secrets.find((one) => one.Path === Path && one.ModifyIndex) ?? (await readVariable(Namespace, Path));
+    const { names, items } = planVariable(Items, stored.Items, (item) => inUse?.has(`${task}/${item}`) ?? true);
+    if (inOrder(items) !== inOrder(stored.Items)) writes.push({ ...stored, Items: items });
+    ItemNames.push({ Path, Items: Object.fromEntries(names) });
   }
-  return { name, source, exists: !!Job, JobHCL: tasks.join(""), Notes, Losses, writes };
+
+  const { JobHCL, Losses, Needs, Notes, Kept } = ItemNames.length ? await translate({ ...request, ItemNames }) : draft;
+  return { JobHCL, Losses, Needs, Notes, exists: !!Job, writes, kept: { ...kept, Items: Kept ?? {} } };
 }
 
-/** Fails if a variable has changed since the plan. */
-export async function storeVariables(project: Project) {
-  for (const write of project.writes)
-    write.index = (await put<Variable>(`${write.route}&cas=${write.index}`, { Items: write.Items })).ModifyIndex;
+async function store(write: Write) {
+  write.ModifyIndex = (await writeVariable(write, write.Items)).ModifyIndex;
 }
 
-/** The file may have secrets, so it is kept in a variable that no task reads. `compose up` writes that too. */
-const sourceRoute = (name: JobName) => api`/v1/var/nomad/jobs/${name.ID}/~source?namespace=${name.Namespace}`;
+/** Fails if a variable has changed since the plan. It may be repeated, and changes nothing that a version reads. */
+export async function storeProject({ writes, kept }: Project) {
+  for (const write of writes) await store(write);
 
-export async function storedSource(name: JobName) {
-  return (await find<{ Items: Source }>(sourceRoute(name)).catch(() => undefined))?.Items;
-}
-
-/** Without the right, or for a file that is too large, the editor later shows the job instead. */
-export async function storeSource({ name, source }: Project) {
-  await put(sourceRoute(name), { Items: source }).catch(() => remove(sourceRoute(name)).catch(() => undefined));
+  // Without the right, or for a file that is too large, the editor later shows the job instead.
+  try {
+    if (Object.keys(kept.Items).length > 0) await store(kept);
+    else if (kept.ModifyIndex) await deleteVariable(kept);
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+  }
 }

@@ -1,8 +1,9 @@
 // The job that runs one container image: its checks, its file, and what must exist before it runs.
-import { api, ApiError, type Harm, put, withConsent } from "../api/http";
+import { api, type Harm, put, withConsent } from "../api/http";
 import { find, get } from "../api/socket";
 import type { Job, JobName, Variable } from "../api/types";
-import { jobPath } from "./job_actions";
+import { jobPath, registerAt } from "./job_actions";
+import { variableRoute, writeVariable } from "./variables";
 
 /** The form's fields as they were typed. An empty one leaves its feature out. */
 export const BLANK_FORM = {
@@ -15,8 +16,22 @@ export const BLANK_FORM = {
   volumePath: "",
   secretName: "",
   secretValue: "",
+  /** A named volume begins with the image's files at its path, as in Docker. A host volume hides them. */
+  hasNamedVolume: false,
+  replacesSecret: false,
 };
 export type ImageForm = typeof BLANK_FORM;
+
+/** The job's variable has another value already, as after a purge. */
+export class SecretExists extends Error {}
+
+/** A pasted text often ends in a space. That may be a part of a secret. */
+export const trimmed = (form: ImageForm): ImageForm => ({
+  ...(Object.fromEntries(
+    Object.entries(form).map(([key, value]) => [key, typeof value === "string" ? value.trim() : value]),
+  ) as ImageForm),
+  secretValue: form.secretValue,
+});
 
 const isWithin = (text: string, min: number, max: number) => /^\d+$/.test(text) && +text >= min && +text <= max;
 
@@ -83,12 +98,15 @@ export function jobFileOf(form: ImageForm, namespace: string): string {
   const name = quoted(form.name);
   const tags = hostOf(form) && `[${quoted(`steppe.https=${hostOf(form)}`)}]`;
   const secret = /^\w+$/.test(form.secretName) ? form.secretName : "";
+  const hostPath = form.hasNamedVolume ? "" : volumePath;
+  const mount = volumePath && !hostPath ? block("mount", { source: name, target: quoted(volumePath) }) : "";
+  const check = block("check", { type: '"tcp"', interval: '"10s"', timeout: '"2s"' });
 
   const task = block(
     'task "app"',
     { driver: '"docker"' },
-    block("config", { image: quoted(image), ports: port && '["main"]' }),
-    volumePath && block("volume_mount", { volume: '"data"', destination: quoted(volumePath) }),
+    block("config", { image: quoted(image), ports: port && '["main"]' }, mount),
+    hostPath && block("volume_mount", { volume: '"data"', destination: quoted(hostPath) }),
     secret && block('secret "app"', { provider: '"nomad"', path: quoted(secretPath(form.name)) }),
     secret && block("env", { [secret]: `"\${secret.app.${secret}}"` }),
     block("resources", { memory: numeral(memory) }),
@@ -97,29 +115,24 @@ export function jobFileOf(form: ImageForm, namespace: string): string {
     'group "app"',
     { shutdown_delay: port && '"1s"' },
     port && block("network", {}, block('port "main"', { static: nodePort && numeral(nodePort), to: numeral(port) })),
-    port && block("service", { name, port: '"main"', tags }),
-    volumePath && block('volume "data"', { type: '"host"', source: name }),
+    port && block("service", { name, port: '"main"', tags }, check),
+    hostPath && block('volume "data"', { type: '"host"', source: name }),
     task,
   );
   return block(`job ${name}`, { namespace: namespace === "default" ? "" : quoted(namespace) }, group) + "\n";
 }
 
-/** Keeps the variable's other items, and replaces no value: a volume's data may depend on it. */
-async function storeSecret({ ID, Namespace }: JobName, item: string, value: string) {
+/** Keeps the variable's other items, and replaces no value unasked: a volume's data may depend on it. */
+async function storeSecret({ ID, Namespace }: JobName, { secretName, secretValue, replacesSecret }: ImageForm) {
   const Path = secretPath(ID);
-  const route = `/v1/var/${Path}` + api`?namespace=${Namespace}`;
-  const before = await find<Variable>(route);
-  const stored = new Map(Object.entries(before?.Items ?? {})).get(item);
-  if (stored === value) return;
-  if (stored !== undefined) throw new Error(`${Path} has another value for ${item}. Change it under Variables.`);
+  const before = await find<Variable>(variableRoute({ Namespace, Path }));
+  const stored = new Map(Object.entries(before?.Items ?? {})).get(secretName);
+  if (stored === secretValue) return;
+  if (stored !== undefined && !replacesSecret)
+    throw new SecretExists(`${Path} has another value for ${secretName}. Type that one, or tick the box.`);
 
-  const Items = { ...before?.Items, [item]: value };
-  try {
-    await put(`${route}&cas=${before?.ModifyIndex ?? 0}`, { Namespace, Path, Items });
-  } catch (error) {
-    // A conflict's answer has the other version's secrets.
-    throw error instanceof ApiError && error.status === 409 ? new Error(`${Path} was changed or is locked.`) : error;
-  }
+  const ModifyIndex = before?.ModifyIndex ?? 0;
+  await writeVariable({ Namespace, Path, ModifyIndex }, { ...before?.Items, [secretName]: secretValue });
 }
 
 async function provideVolume({ ID, Namespace }: JobName) {
@@ -146,7 +159,7 @@ export async function deployImage(form: ImageForm, namespace: string) {
   const plan = await put<{ Harms?: Harm[] }>(jobPath(name, "/plan"), { Job: job });
   const path = await withConsent(jobPath(name), plan.Harms);
 
-  if (form.secretName) await storeSecret(name, form.secretName, form.secretValue);
-  if (form.volumePath) await provideVolume(name);
-  await put(path, { Job: job, Submission: { Source, Format: "hcl2" }, EnforceIndex: true, JobModifyIndex: 0 });
+  if (form.secretName) await storeSecret(name, form);
+  if (form.volumePath && !form.hasNamedVolume) await provideVolume(name);
+  await registerAt(path, { Job: job, Submission: { Source, Format: "hcl2", Variables: "" }, JobModifyIndex: 0 });
 }

@@ -1,5 +1,5 @@
 // The images and artifacts that the cluster holds.
-import { api, remove } from "../api/http";
+import { api, ApiError, remove } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
 import { bytes, matches } from "../format";
@@ -21,15 +21,26 @@ interface Item {
 
 const shortName = (item: Item) => item.Name.replace(/(sha256:[0-9a-f]{12})[0-9a-f]{52}/, "$1…");
 
+async function removeItem({ Namespace, Name }: Item, force: boolean) {
+  try {
+    await remove(api`/v1/content?namespace=${Namespace}&name=${Name}&force=${force}`);
+  } catch (error) {
+    if (force || !(error instanceof ApiError) || error.status !== 409) throw error;
+    throw new Error("A version of a job needs it. Purge that job first, or tick the box.", { cause: error });
+  }
+}
+
 function Remove({ item }: { item: Item }) {
+  const label = "Remove it even if a job needs it. That job's tasks may then fail to start.";
   return (
     <Action
       label="Remove"
       kind="danger"
       allowed={useRights(item.Namespace).has("submit-job")}
       ask={`Remove ${shortName(item)}?`}
-      text="What a job's version needs is kept."
-      run={() => remove(api`/v1/content?namespace=${item.Namespace}&name=${item.Name}`)}
+      text={item.Jobs.length > 0 ? `It is needed by ${item.Jobs.join(", ")}.` : "It cannot be recovered."}
+      fields={[{ name: "force", label, type: "checkbox" }]}
+      run={({ force }) => removeItem(item, !!force)}
     />
   );
 }

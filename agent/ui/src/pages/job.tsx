@@ -7,10 +7,11 @@ import { useJobOverview } from "../api/overview";
 import { useJobInstances } from "../api/services";
 import { useRights } from "../api/session";
 import type { Allocation, Deployment, Diff, Evaluation, Job, JobName, List, Submission } from "../api/types";
-import { bytes, megahertz, MIB, shortId, sum, toBase64 } from "../format";
-import { jobPath, restartJob, sourceOf, startJob, stopJob } from "../model/job_actions";
+import { bytes, megahertz, MIB, shortId, sum } from "../format";
+import { jobPath, launches, sourceOf, variablesOf } from "../model/job_actions";
+import { parseJob, scaledGroups } from "../model/job_draft";
 import { hasCompleted, jobHealth } from "../model/status";
-import { Action, type Field, type Values } from "../parts/action";
+import { Action } from "../parts/action";
 import { Allocations } from "../parts/allocations";
 import { Ago, Bar, Card, Choice, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs, Text } from "../parts/basics";
 import { Conditions } from "../parts/conditions";
@@ -25,99 +26,13 @@ import { JobLogs } from "../parts/job_logs";
 import { JobDownloads } from "../parts/downloads";
 import { LastRun, NextRun, RestartProgress, UpdateProgress } from "../parts/job_progress";
 import { JobImages, TaskActions } from "../parts/job_tasks";
+import { JobButtons } from "../parts/jobs/job_buttons";
+import { Scale } from "../parts/jobs/scale";
 import { Table } from "../parts/table";
 import { go, jobLink, useNamespacedName, useParameter, type PageProps } from "../router";
 import { JobList } from "./jobs";
 
-const launches = (job: Job) => !!job.Periodic || (!!job.ParameterizedJob && !job.Dispatched);
 const useEvaluations = (job: JobName) => useLive<Evaluation[]>(jobPath(job, "/evaluations"));
-
-function Dispatch({ job }: { job: Job }) {
-  const allowed = useRights(job.Namespace).has("dispatch-job");
-  const { MetaRequired, MetaOptional, Payload } = job.ParameterizedJob ?? {};
-  const keys = [...(MetaRequired ?? []), ...(MetaOptional ?? [])];
-  const fields: Field[] = keys.map((key) => ({
-    name: `meta ${key}`,
-    label: key,
-    required: MetaRequired?.includes(key),
-  }));
-  if (Payload !== "forbidden")
-    fields.push({ name: "payload", label: "Payload", type: "lines", required: Payload === "required" });
-  const run = async (values: Values) => {
-    const Meta = Object.fromEntries(keys.map((key) => [key, values[`meta ${key}`]]).filter(([, value]) => value));
-    const answer = await put<{ DispatchedJobID: string }>(jobPath(job, "/dispatch"), {
-      Meta,
-      Payload: toBase64(values["payload"] ?? ""),
-    });
-    go(jobLink(answer.DispatchedJobID, job.Namespace));
-  };
-  return (
-    <Action label="Dispatch" kind="primary" allowed={allowed} ask={`Dispatch ${job.Name}`} fields={fields} run={run} />
-  );
-}
-
-function JobActions({ job }: { job: Job }) {
-  const rights = useRights(job.Namespace);
-  const may = (capability: string) => rights.has("submit-job", capability);
-  const edit = (
-    <Action label="Edit" allowed={may("plan-job")} run={async () => go(`${jobLink(job.ID, job.Namespace)}/edit`)} />
-  );
-  if (job.Stop) {
-    return (
-      <>
-        {edit}
-        <Action
-          label="Start"
-          kind="primary"
-          allowed={may("register-job")}
-          run={() => startJob(job)}
-          done="The job was started."
-        />
-        <Action
-          label="Purge"
-          kind="danger"
-          allowed={may("purge-job")}
-          ask={`Purge ${job.Name}?`}
-          text="Its definition and all its versions are removed for good."
-          run={() => stopJob(job, true).then(() => go("jobs"))}
-        />
-      </>
-    );
-  }
-  return (
-    <>
-      {job.ParameterizedJob && !job.Dispatched && <Dispatch job={job} />}
-      {job.Periodic && (
-        <Action
-          label="Launch now"
-          allowed={may("force-periodic-job") || may("dispatch-job")}
-          run={() => put(jobPath(job, "/periodic/force"))}
-          done="The job was launched."
-        />
-      )}
-      {edit}
-      {!launches(job) && (
-        <Action
-          label="Restart"
-          allowed={rights.has("alloc-lifecycle")}
-          ask={`Restart ${job.Name}?`}
-          text="Its allocations restart in place, each when the one before is healthy again. You can close this page."
-          run={() => restartJob(job)}
-          done="The restart has begun."
-        />
-      )}
-      <Action
-        label="Stop"
-        kind="danger"
-        allowed={may("deregister-job")}
-        ask={`Stop ${job.Name}?`}
-        text="All its allocations stop. You can start it again later."
-        run={() => stopJob(job)}
-        done="The job was stopped."
-      />
-    </>
-  );
-}
 
 function DeploymentProgress({ job }: { job: Job }) {
   const deployment = useLive<Deployment | null>(jobPath(job, "/deployment")).data;
@@ -184,7 +99,6 @@ function DeploymentProgress({ job }: { job: Job }) {
 }
 
 function Groups({ job, allocs }: { job: Job; allocs: Allocation[] }) {
-  const allowed = useRights(job.Namespace).has("submit-job", "scale-job");
   const scalable = !job.Type.startsWith("sys") && !job.Stop && !launches(job);
   const running = ({ Name, Count }: Job["TaskGroups"][number]) => {
     const own = allocs.filter((a) => a.TaskGroup === Name);
@@ -210,25 +124,7 @@ function Groups({ job, allocs }: { job: Job; allocs: Allocation[] }) {
             cell: (g) =>
               `${megahertz(sum(g.Tasks.map((t) => t.Resources.CPU)))}, ${bytes(MIB * sum(g.Tasks.map((t) => t.Resources.MemoryMB)))}`,
           },
-          {
-            name: "Actions",
-            cell: (g) =>
-              scalable && (
-                <Action
-                  label="Scale"
-                  allowed={allowed}
-                  ask={`Scale group ${g.Name}`}
-                  fields={[{ name: "count", label: "Count", type: "number", value: g.Count, required: true }]}
-                  run={({ count }) =>
-                    put(jobPath(job, "/scale"), {
-                      Target: { Group: g.Name },
-                      Count: Number(count),
-                      Message: "scaled in the web UI",
-                    })
-                  }
-                />
-              ),
-          },
+          { name: "Actions", cell: (g) => scalable && <Scale job={job} group={g} /> },
         ]}
       />
     </Card>
@@ -354,11 +250,25 @@ function Definition({ job }: { job: Job }) {
   useEffect(() => {
     sourceOf({ ID, Namespace }, Version).then(setSource, () => setSource(undefined));
   }, [ID, Namespace, Version]);
+
+  const [written, setWritten] = useState<Job>();
+  const mayParse = useRights(Namespace).has("parse-job", "submit-job");
+  useEffect(() => {
+    setWritten(undefined);
+    if (!source || !mayParse) return;
+    parseJob({ source: source.Source, variables: variablesOf(source) }, Namespace).then(setWritten, () => undefined);
+  }, [source, mayParse, Namespace]);
   return (
     <Card
       title={`Version ${Version}`}
       actions={source && <Choice name="form" label="Form" options={["file", "JSON"]} />}
     >
+      {form !== "JSON" &&
+        scaledGroups(job, written).map(({ Name, Count }) => (
+          <Notice key={Name} tone="idle">
+            The group {Name} is scaled to {Count}, which this file does not say.
+          </Notice>
+        ))}
       <Text label="Definition">{source && form !== "JSON" ? source.Source : JSON.stringify(job, null, 2)}</Text>
     </Card>
   );
@@ -447,7 +357,7 @@ export default function JobPage({ path: [named = "", tab = ""] }: PageProps) {
       title={live.data?.Name ?? name.ID}
       above={[["Jobs", "jobs"]]}
       status={row && jobHealth(row, conditions).status}
-      actions={live.data && <JobActions job={live.data} />}
+      actions={live.data && <JobButtons job={live.data} />}
     >
       <Tabs at={jobLink(name.ID, name.Namespace)} names={TABS} current={known ? tab : ""} />
       <Loaded live={live} what="this job">

@@ -3,7 +3,7 @@ import { useConditions } from "../api/conditions";
 import { useJobs } from "../api/lists";
 import { useRights } from "../api/session";
 import type { JobStatus } from "../api/types";
-import { distinct, matches, plural } from "../format";
+import { distinct, groupBy, matches, plural, sum } from "../format";
 import { restartJob, startJob, stopJob } from "../model/job_actions";
 import { type JobHealth, toneOf, withHealth } from "../model/status";
 import { Action, forEach } from "../parts/action";
@@ -48,22 +48,26 @@ function BulkActions({ jobs, done }: { jobs: Row[]; done: () => void }) {
       .slice(0, 10)
       .map((job) => job.Name)
       .join(", ") + (jobs.length > 10 ? ", …" : "");
-  const all = (act: (job: Row) => Promise<unknown>) => () => forEach(jobs, (job) => job.Name, act).then(done);
+  const each = (some: Row[], act: (job: Row) => Promise<unknown>) => () =>
+    forEach(some, (job) => job.Name, act).then(done);
+  const stopped = jobs.filter((job) => job.Stop);
   return (
     <div class="row tools">
       <strong>{count} selected</strong>
-      <Action
-        label="Start"
-        allowed={rights.anywhere("submit-job", "register-job")}
-        run={all(startJob)}
-        done={`Started ${count}.`}
-      />
+      {stopped.length > 0 && (
+        <Action
+          label="Start"
+          allowed={rights.anywhere("submit-job", "register-job")}
+          run={each(stopped, startJob)}
+          done={`Started ${plural(stopped.length, "job")}.`}
+        />
+      )}
       <Action
         label="Restart"
         allowed={rights.anywhere("alloc-lifecycle")}
         ask={`Restart ${count}?`}
         text={names}
-        run={all(restartJob)}
+        run={each(jobs, restartJob)}
         done={`Restarting ${count}.`}
       />
       <Action
@@ -72,11 +76,28 @@ function BulkActions({ jobs, done }: { jobs: Row[]; done: () => void }) {
         allowed={rights.anywhere("submit-job", "deregister-job")}
         ask={`Stop ${count}?`}
         text={names}
-        run={all((job) => stopJob(job))}
+        run={each(jobs, (job) => stopJob(job))}
         done={`Stopped ${count}.`}
       />
     </div>
   );
+}
+
+/** A job counts its runs' allocations. A run that goes on although its parent is stopped or gone has a row of its own. */
+function topRows(all: Row[]): Row[] {
+  const parents = new Set(all.filter((job) => !job.Stop).map(keyOf));
+  const parentOf = (job: Row) => `${job.ParentID}@${job.Namespace}`;
+  const liveRuns = all.filter((job) => job.ParentID && job.Status !== "dead");
+  const runsOf = groupBy(liveRuns, parentOf);
+
+  const withRuns = (job: Row) => {
+    const runs = job.Stop || job.wanted !== undefined ? undefined : runsOf.get(keyOf(job));
+    return runs ? { ...job, running: job.running + sum(runs.map((run) => run.running)) } : job;
+  };
+  return [
+    ...all.filter((job) => !job.ParentID).map(withRuns),
+    ...liveRuns.filter((run) => !parents.has(parentOf(run))),
+  ];
 }
 
 /** The jobs without a parent, or those that `parent` has launched. */
@@ -84,9 +105,9 @@ export function JobList({ parent }: { parent?: { ID: string; Namespace: string }
   const live = useJobs();
   const conditions = useConditions().data?.Conditions;
   const all = useMemo(() => withHealth(live.data ?? [], conditions), [live.data, conditions]);
-  const jobs = all.filter((job) =>
-    parent ? job.ParentID === parent.ID && job.Namespace === parent.Namespace : !job.ParentID,
-  );
+  const jobs = parent
+    ? all.filter((job) => job.ParentID === parent.ID && job.Namespace === parent.Namespace)
+    : topRows(all);
   const [search] = useParameter("search");
   const [status] = useParameter("status");
   const [type] = useParameter("type");

@@ -6,7 +6,7 @@ import { useRights } from "../api/session";
 import { distinct, plural, shortId } from "../format";
 import { Card, Choice, Page } from "../parts/basics";
 import { LastLines, LogLines, LogNotices, LogsDenied, SHOWN_LINES } from "../parts/log_lines";
-import { useParameter } from "../router";
+import { allocationLink, useParameter } from "../router";
 
 const PERIODS = { "": "Any time", "15m": "Last 15 minutes", "1h": "Last hour", "24h": "Last 24 hours" };
 
@@ -101,7 +101,11 @@ function Results() {
         <LogNotices found={found} />
         <LogLines
           lines={lines}
-          origin={(line) => `${line.NodeName} ${line.JobID}/${line.Task} ${shortId(line.AllocID)}`}
+          origin={(line) => (
+            <a href={allocationLink(line.AllocID)} style={{ color: "inherit" }}>
+              {line.NodeName} {line.JobID}/{line.Task} {shortId(line.AllocID)}
+            </a>
+          )}
           empty={found.answered || found.error ? "No line matches." : "Searching…"}
           atEnd={!held}
           setAtEnd={(atEnd) => hold(atEnd ? undefined : lines)}

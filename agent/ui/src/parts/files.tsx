@@ -29,7 +29,7 @@ function Directory({ alloc, path }: { alloc: string; path: string }) {
           rows={rows ?? []}
           rowKey={(e) => e.Name}
           order="Name"
-          empty={<Empty title="This directory is empty">Files appear here when the task writes them.</Empty>}
+          empty={<Empty title="This directory is empty" />}
           columns={[
             {
               name: "Name",
@@ -95,7 +95,8 @@ export function Files({ alloc }: { alloc: string }) {
       .map((part) => `/${part}`)
       .join("");
   const path = upTo(parts.length);
-  const stat = useLive<Entry>(api`/v1/client/fs/stat/${alloc}?path=${path || "/"}`, { poll: 5000 });
+  const isSecret = parts[0] !== "alloc" && (parts[1] === "secrets" || parts[1] === "private");
+  const stat = useLive<Entry>(isSecret ? null : api`/v1/client/fs/stat/${alloc}?path=${path || "/"}`, { poll: 5000 });
   return (
     <Card>
       <nav class="crumbs tools" aria-label="Path">
@@ -103,15 +104,25 @@ export function Files({ alloc }: { alloc: string }) {
           <a href={pathLink(alloc, upTo(i))}>{name}</a>
         ))}
       </nav>
-      <Loaded live={stat} what="this path">
-        {(entry) =>
-          entry.IsDir ? (
-            <Directory alloc={alloc} path={path} />
-          ) : (
-            <File key={path} alloc={alloc} path={path} entry={entry} />
-          )
-        }
-      </Loaded>
+      {isSecret ? (
+        <Empty title="A task's secrets are never shown here">
+          No token may read them as files. Open the Terminal to see them as the task does.
+        </Empty>
+      ) : (
+        <Loaded live={stat} what="this path">
+          {(entry) =>
+            entry.IsDir ? (
+              <Directory alloc={alloc} path={path} />
+            ) : (
+              <File key={path} alloc={alloc} path={path} entry={entry} />
+            )
+          }
+        </Loaded>
+      )}
+      <p class="dim">
+        A container's own files and its volumes are not here. To download one, copy it to <code>/local</code> in the
+        Terminal. It is then in the task's folder, below <code>local</code>.
+      </p>
     </Card>
   );
 }
