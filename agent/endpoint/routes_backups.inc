@@ -1,6 +1,6 @@
 // Rows of route.cc: backups of the cluster's state and of its homes.
 {kGet, "/v1/operator/backup", kBackupStatus, kNone, kReply, "", "", "list probe"},
-{kWrites, "/v1/operator/backup", kBackupSetup, kJson},
+{kWrites, "/v1/operator/backup", kBackupSetup, kJson, kReply, "", "", "cas"},
 {kDelete, "/v1/operator/backup", kBackupDisable, kNone, kEmpty},
 {kWrites, "/v1/operator/backup/pause", kBackupPause, kJson},
 {kWrites, "/v1/operator/backup/run", kBackupRun, kNone, kReply, "", "", "verify sample_node"},

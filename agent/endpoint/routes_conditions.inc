@@ -9,7 +9,7 @@
     {kDelete, "/v1/job/:job_id/grants", kJobRevokeGrants},
     {kGet, "/v1/agent/log", kAgentRecentLog, kNone, kReply, "", "", "node_id"},
     {kGet, "/v1/notifications", kNotificationList, kNone, kField, "targets"},
-    {kWrites, "/v1/notification/:name", kNotificationApply, kJson, kEmpty},
+    {kWrites, "/v1/notification/:name", kNotificationApply, kJson, kEmpty, "", "", "cas"},
     {kDelete, "/v1/notification/:name", kNotificationDelete, kNone, kEmpty},
     {kWrites, "/v1/notification/:name/test", kNotificationTest, kNone, kEmpty},
     {kGet, "/v1/job/:job_id/rolling-restart", kRollingRestartGet, kNone, kField, "restart"},

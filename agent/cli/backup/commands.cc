@@ -33,6 +33,7 @@ void add_backup_commands(std::vector<Command>& all) {
       {"keep-weekly", kText, "of this many weeks (default 4)"},
       {"keep-monthly", kText, "and of this many months (default 6)"},
       {"edge", kSwitch, "back up the volumes of edge nodes; -edge=false leaves them out"},
+      {"new-secret", kSwitch, "change the secret, and keep the backups"},
       {"no-sample", kSwitch, "do not have each node save and restore a sample"},
       kConsent,
       kBackupDetach,
@@ -47,7 +48,7 @@ void add_backup_commands(std::vector<Command>& all) {
       {"beside", kSwitch, "restore into new named volumes, and leave the job as it is"},
       {"from", kText, "take the backups of this other job"},
       {"from-namespace", kText, "take the backups of the job in this namespace"},
-      {"cancel", kSwitch, "end the job's running restore"},
+      {"cancel", kSwitch, "end the job's running restore, or dismiss one that has failed"},
       kBackupDetach,
   };
   const std::vector<Spec> rebuild = with_target_flags({

@@ -7,6 +7,7 @@
 #include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/overview.pb.h"
 #include "agent/volumes/restic/check_error.h"
+#include "agent/volumes/restic/repository.h"
 #include "init/base/byte_size.h"
 #include "init/base/text.h"
 
@@ -88,7 +89,8 @@ std::string state_of_repository(const Repository& row) {
   if (!row.superseded_by().empty()) return "superseded";
   if (row.needs_restore()) return "needs a restore";
   if (!row.skipped().empty()) return "skipped";
-  if (!row.error().empty() || !row.check_error().empty() || !row.trial().error().empty()) return "failing";
+  if (!row.error().empty() || !row.check_error().empty() || !row.trial().error().empty() || row.restore_failed())
+    return "failing";
   if (row.latest().partial()) return "partial";
   return row.has_latest() ? "ok" : "waiting";
 }
@@ -167,6 +169,42 @@ io::Task<int> follow_backups(Context& context, BackupScope scope) {
   co_return std::ranges::any_of(status->repositories(), is_missed) ? 1 : 0;
 }
 
+std::string secret_change_text(const schema::BackupStatusReply& status) {
+  const std::string& error = status.secret_change_error();
+  return printable(status.secret_change() + (error.empty() ? "" : "; the last attempt has failed: " + error));
+}
+
+// The owner has the secret before any backup depends on it, also if the answer is lost.
+std::string show_new_secret(Context& context) {
+  const Secret secret = restic::new_secret(context.rng());
+  context.ui().text(
+      std::format("Keep this new secret outside the cluster, and the old one until the change has ended:\n\n    {}\n\n",
+                  secret.reveal()));
+  return secret.reveal();
+}
+
+io::Task<int> follow_secret_change(Context& context) {
+  const auto has_stopped = [](const schema::BackupStatusReply& status) {
+    const auto state_fails = [](const Repository& row) {
+      return row.job_id().empty() && row.requested_at() == 0 && !row.error().empty();
+    };
+    return status.secret_change().empty() || !status.secret_change_error().empty() || status.paused() ||
+           std::ranges::any_of(status.repositories(), state_fails);
+  };
+  const auto status = co_await await_backups(context, BackupScope(), has_stopped);
+  if (!status.ok()) co_return fail(context, "following the change", status.error());
+  if (!status->has_settings())
+    co_return fail(context, "changing the secret", Error(Code::kNotFound, "backups were disabled"));
+
+  if (status->secret_change().empty()) {
+    context.ui().line("The secret is changed. The old one no longer opens the repositories");
+    co_return 0;
+  }
+  context.ui().error(std::format("The secret is not changed yet: {}\nThe cluster keeps trying: see {}",
+                                 secret_change_text(*status), CommandLine("backup status").quoted(context.program())));
+  co_return 1;
+}
+
 io::Task<int> set_backups_paused(Context& context, const Flags& flags, schema::BackupChangeRequest request) {
   if (!flags.words().empty()) co_return misused(context, kNoArguments);
 
@@ -196,9 +234,18 @@ io::Task<int> backup_setup(Context& context, const Flags& flags) {
     co_return misused(context, read.error().message());
   if (flags.given("edge")) request->mutable_settings()->set_edge(flags.on("edge"));
 
+  if (flags.on("new-secret")) request->mutable_keys()->set_next_secret(show_new_secret(context));
+
   schema::BackupSetupReply reply;
   const Result<> set = co_await context.put_into(kBackupRoute, {}, *request, &reply);
   if (!set.ok()) co_return fail(context, "setting up backups", set.error());
+
+  if (flags.on("new-secret")) {
+    if (reply.secret() != request->keys().next_secret())
+      co_return fail(context, "changing the secret", Error(Code::kUnsupported, "upgrade the servers first"));
+    if (flags.on("detach")) co_return 0;
+    co_return co_await follow_secret_change(context);
+  }
 
   const schema::BackupSettings& settings = reply.settings();
   context.ui().text(std::format(
@@ -259,6 +306,8 @@ io::Task<int> backup_show_status(Context& context, const Flags& flags) {
                                   {"Trial Restores", trials_text(settings)}}) +
                       "\n");
   }
+  if (!status.secret_change().empty())
+    context.ui().line("The secret is being changed: " + secret_change_text(status) + "\n");
   if (!status.repositories().empty()) show_repositories(context, status);
   else if (!flags.words().empty()) context.ui().line("The job has no backups");
   else context.ui().line(std::format("No backups are set up: see `{} backup setup -h`", context.program()));

@@ -16,6 +16,12 @@ constexpr Advice kAdvice[] = {
      "`cluster init` saves the address and the token as a context. If only root has it, find it in `sudo steppe "
      "context "
      "list`, and copy it to your account by `sudo steppe context use NAME`"},
+    {"the import may not replace", "-replace replaces them once the archive is unpacked"},
+    {"may not replace", "add -replace to a failover, or -overwrite to a restore"},
+    {"has a volume of this name", "-id changes a volume"},
+    {"A forced deletion", "add -force"},
+    {"or give their secret", "-secret of `backup setup` names the file with it"},
+    {"is being restored: wait", "`backup restore -cancel` ends it"},
     {"No cluster leader",
      "most servers must run and reach each other. `server members` lists them, and Disaster recovery in the manual "
      "covers lost ones"},

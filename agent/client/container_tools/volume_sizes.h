@@ -8,7 +8,7 @@
 
 namespace steppe::client {
 
-// The disk space that volumes take. One is counted at a time, and each once a minute at most. Loop thread only.
+// The disk space that volumes take. One is counted at a time, and a large one once a minute. Loop thread only.
 class VolumeSizes {
  public:
   explicit VolumeSizes(io::Loop& loop) : loop_(loop) {}
@@ -20,7 +20,7 @@ class VolumeSizes {
   struct Counted {
     io::HangGuard guard;
     Result<kernel::Beneath::Usage> usage = kernel::Beneath::Usage();
-    MonoTime at;
+    MonoTime holds_until;
   };
 
   io::Loop& loop_;

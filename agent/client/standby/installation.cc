@@ -49,7 +49,7 @@ Result<> check_all_empty(const std::vector<schema::HomeData>& places) {
     STEPPE_TRY(const bool has_files, volumes::has_volume_data(*present));
     if (!has_files) continue;
     return {Code::kExists,
-            std::format("it has files in {} already: -replace replaces them", volumes::volume_title(place))};
+            std::format("it has files in {} already, and may not replace them", volumes::volume_title(place))};
   }
   return {};
 }
@@ -164,7 +164,7 @@ Result<> check_way_is_free(const std::string& directory, const Installation& ins
   STEPPE_TRY(const schema::CopyInstallation record, read_installation(directory));
   if (installation.replace || (record.id() == installation.id && record.committed())) return {};
   if (is_unsettled(record))
-    return {Code::kExists, "an earlier copy is half installed, and a volume of it is missing: -replace gives it up"};
+    return {Code::kExists, "an earlier copy is half installed and lacks a volume, and it may not replace that"};
 
   STEPPE_TRY(const Beneath tree, Beneath::at(directory));
   if (tree.read(kFormerInstallationFile, Bytes::kib(1)).value_or("").ends_with(" " + installation.id)) return {};

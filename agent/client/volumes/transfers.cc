@@ -61,8 +61,7 @@ Result<kernel::Beneath> open_for_import(const std::string& path, const schema::V
   if (request.replace()) return volume;
 
   STEPPE_TRY(const bool has_data, volumes::has_volume_data(volume));
-  if (has_data)
-    return Error(Code::kExists, "the volume is not empty: -replace replaces its files once the archive is unpacked");
+  if (has_data) return Error(Code::kExists, "the volume is not empty, and the import may not replace its files");
   return volume;
 }
 

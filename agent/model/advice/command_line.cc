@@ -58,8 +58,19 @@ CommandLine& CommandLine::call(schema::AdviceCall call) {
   return *this;
 }
 
+CommandLine& CommandLine::page(std::string_view label, std::string_view path) {
+  command_.mutable_link()->set_label(std::string(label));
+  command_.mutable_link()->set_page(std::string(path));
+  return *this;
+}
+
+CommandLine& CommandLine::needs_shell() {
+  command_.set_needs_shell(true);
+  return *this;
+}
+
 schema::AdviceCommand CommandLine::build() const {
-  STEPPE_ASSERT(!command_.incomplete() || !command_.has_call());
+  STEPPE_ASSERT(!command_.incomplete() || !command_.has_call() || !command_.call().fields().empty());
   schema::AdviceCommand out = command_;
 
   const auto looks_like_option = [](const std::string& word) { return word.size() > 1 && word[0] == '-'; };

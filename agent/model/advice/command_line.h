@@ -23,8 +23,14 @@ class CommandLine {
   CommandLine& placeholder(std::string_view word);
   // One line for its standard input.
   CommandLine& input(std::string_view line);
-  // The request that the command makes, for a button.
+
+  // A condition's step needs one of these three, so that the web UI has no dead end.
+  // The request that the command makes, for a button. It needs a field if the command has a placeholder.
   CommandLine& call(schema::AdviceCall call);
+  // The page below /ui/ that shows or does the same.
+  CommandLine& page(std::string_view label, std::string_view path);
+  // No browser can do it, since it works on a host or on local files.
+  CommandLine& needs_shell();
 
   // A command that is too long to show keeps only its name, since one that is cut must not be pasted.
   schema::AdviceCommand build() const;

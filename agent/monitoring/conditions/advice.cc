@@ -47,6 +47,11 @@ std::string Advice::text() const {
   return out;
 }
 
+const schema::AdvicePart& Advice::only_step() const {
+  STEPPE_ASSERT(parts_.size() == 1 && parts_.front().has_command());
+  return parts_.front();
+}
+
 void Advice::append_to(schema::Condition& condition) const {
   Advice sentence = *this + (text().ends_with('.') ? "" : ".");
   if (schema::AdvicePart& first = sentence.parts_.front(); !first.has_command()) {

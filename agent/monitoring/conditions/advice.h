@@ -26,6 +26,8 @@ class Advice {
 
   // Commands are between backticks.
   std::string text() const;
+  // Requires that it is one command.
+  const schema::AdvicePart& only_step() const;
   // Adds it as one sentence to the condition's Advice, and derives its NextStep from that.
   void append_to(schema::Condition& condition) const;
 

@@ -5,7 +5,9 @@
 #include <algorithm>
 
 #include "agent/cli/core/command.h"
+#include "agent/endpoint/route.h"
 #include "agent/monitoring/conditions/steps.h"
+#include "agent/schema/plan.pb.h"
 #include "agent/server/rights/task_rules.h"
 
 namespace steppe::conditions {
@@ -21,16 +23,56 @@ std::vector<Advice> data_steps(const std::string& name) {
   const steps::Named named{"red", name};
   const steps::Copy copy{named, name, name};
 
-  return {steps::keep_copy(copy),          steps::release_copy(copy),
-          steps::accept_loss(named, name), steps::restore_backup(named, name, "Sure?"),
-          steps::refresh_standby(copy),    steps::fail_over(copy, "Sure?"),
-          steps::backup_status(),          steps::show_backups(),
-          steps::set_up_backups(),         steps::run_backups(),
-          steps::resume_backups(),         steps::rebuild_from_backups(),
-          steps::verify_backups(),         steps::list_content("default"),
-          steps::restore_content(),        steps::give_up_content("default"),
-          steps::ingress_status(),         steps::ingress_log(),
-          steps::restart_ingress()};
+  return {steps::keep_copy(copy),
+          steps::release_copy(copy),
+          steps::accept_loss(named, name),
+          steps::restore_backup(named, name),
+          steps::refresh_standby(copy),
+          steps::fail_over(copy),
+          steps::fail_over_replacing(copy),
+          steps::dismiss_restore(named),
+          steps::save_snapshot(),
+          steps::show_backups(),
+          steps::set_up_backups(),
+          steps::run_backups(),
+          steps::resume_backups(),
+          steps::rebuild_from_backups(),
+          steps::verify_backups(),
+          steps::show_backup_secret(),
+          steps::back_up_edge_nodes(),
+          steps::restore_all(),
+          steps::restore_snapshot(),
+          steps::print_recovery_key(),
+          steps::list_content("default"),
+          steps::restore_content(),
+          steps::give_up_content("default"),
+          steps::settle_bind("-keep", name)};
+}
+
+std::vector<Advice> cluster_steps(const std::string& name) {
+  return {steps::ingress_status(),
+          steps::ingress_log(),
+          steps::restart_ingress(),
+          steps::enable_ingress(),
+          steps::replace_ingress(),
+          steps::choose_authority(),
+          steps::float_ingress(),
+          steps::rotate_ingress_root(),
+          steps::add_address("red"),
+          steps::add_address("red", name),
+          steps::list_addresses(),
+          steps::add_server(),
+          steps::join_server(),
+          steps::recover_quorum(),
+          steps::add_notification_target(),
+          steps::publish_image(),
+          steps::enable_netboot(),
+          steps::catch_up(),
+          steps::catch_up(name),
+          steps::catch_up_automatically(),
+          steps::forgive_image("11111111", "0123456789abcdef"),
+          steps::finalize_upgrade(),
+          steps::resume_scheduler({})};
 }
 
 std::vector<Advice> other_steps(const std::string& name) {
@@ -61,7 +103,7 @@ std::vector<Advice> other_steps(const std::string& name) {
           steps::channel_status(),
           steps::some_alloc_status(),
           steps::some_node_details(),
-          steps::copy_files("red"),
+          steps::redeploy_job(named),
           steps::revert_job(named),
           steps::revert_job_to(named, 1, 2),
           steps::put_variable(named),
@@ -70,8 +112,7 @@ std::vector<Advice> other_steps(const std::string& name) {
           steps::create_volume("red"),
           steps::change_volume(named),
           steps::join_cluster(),
-          steps::promote_member(),
-          steps::demote_member(),
+          steps::demote_member(member),
           steps::stop_job(named),
           steps::grant_job(named),
           steps::apply_policy(policy),
@@ -81,7 +122,7 @@ std::vector<Advice> other_steps(const std::string& name) {
           steps::job_devices(named),
           steps::release_to_device(named, id),
           steps::drain_with_data(id),
-          steps::cancel_move(named, id),
+          steps::cancel_move({named, id, "named volume", ""}),
           steps::collect_allocs(id),
           steps::remove_server(member),
           steps::remove_peer(id),
@@ -99,6 +140,7 @@ std::vector<Advice> other_steps(const std::string& name) {
 
 std::vector<Advice> every_step(const std::string& name) {
   std::vector<Advice> all = data_steps(name);
+  std::ranges::move(cluster_steps(name), std::back_inserter(all));
   std::ranges::move(other_steps(name), std::back_inserter(all));
   return all;
 }
@@ -125,8 +167,23 @@ TEST(NextSteps, TheCommandLineAcceptsEachWhateverTheNames) {
       const Result<cli::Flags> flags = cli::Flags::parse(specs, words);
       ASSERT_TRUE(flags.ok()) << flags.error().message();
       EXPECT_FALSE(flags->given("purge"));
-      expect_operands(found.command->arguments, flags->words().size());
+      if (!flags->given("all")) expect_operands(found.command->arguments, flags->words().size());
     }
+  }
+}
+
+// agent/ui/tests/dead_ends.js checks that every step is listed here, and that the pages exist.
+TEST(NextSteps, EachHasAButtonOrAPageOrNeedsAShell) {
+  for (const Advice& step : every_step("shop")) {
+    SCOPED_TRACE(step.text());
+    const schema::AdviceCommand& command = step.only_step().command();
+    EXPECT_EQ(int{command.has_call()} + int{command.has_link()} + int{command.needs_shell()}, 1);
+    if (!command.has_call()) continue;
+
+    const schema::AdviceCall& call = command.call();
+    const std::string path = call.path().substr(0, call.path().find('?'));
+    EXPECT_NE(endpoint::match_route(*endpoint::parse_verb(call.method()), path).route, nullptr) << path;
+    EXPECT_FALSE((call.label() + " " + call.question()).contains(" -"));
   }
 }
 

@@ -51,6 +51,22 @@ void examine_repository(const schema::BackupRepository& row, const std::string& 
   out.add(kBackupFailing, row.instance(), {cause, advice});
 }
 
+void examine_restores(const volumes::DataSet& set, WallTime now, Findings& out) {
+  for (const schema::BackupRepository& row : set.repositories) {
+    if (!server::has_failed_restore(row, now)) continue;
+    const schema::BackupRestore& restore = row.restore();
+    out.before(now, server::restore_forgotten_at(restore));
+
+    const steps::Named job{row.namespace_(), row.job_id()};
+    const Advice again = restore.beside().empty() && restore.backup().time() == row.latest().time()
+                             ? "try again with " + steps::restore_backup(job, row.instance())
+                             : "restore again from the backups in " + steps::show_backups();
+    out.add(kRestoreFailed, row.instance(),
+            {std::format("the restore of {} has failed: {}", row.instance(), one_line(restore.error(), 400)),
+             "correct that and " + again + ". To go on with the data that it has, run " + steps::dismiss_restore(job)});
+  }
+}
+
 // Returns when the standby copy is no longer recent. That is in the past without one.
 WallTime copy_stale_at(const state::Snapshot& snapshot, const volumes::DataSet& set) {
   if (set.standby.node_id().empty() || !set.standby.moment().left_out().empty() ||
@@ -62,7 +78,7 @@ WallTime copy_stale_at(const state::Snapshot& snapshot, const volumes::DataSet& 
 Advice how_to_protect(const state::Snapshot& snapshot, const volumes::DataSet& set, bool has_backups) {
   if (const Result<> current = state::check_floor(snapshot, set.node_id()); !current.ok())
     return as_prose(current.error().message());
-  if (has_backups) return "see why with " + steps::show_backups();
+  if (has_backups) return "see why in " + steps::show_backups();
   return "set up backups with " + steps::set_up_backups() +
          ", or set the meta key steppe_backup to \"off\" if the data may be lost";
 }
@@ -88,6 +104,8 @@ std::string changed_data_of(const state::Snapshot& snapshot, const volumes::Back
 void examine_data_backups(const state::Snapshot& snapshot, WallTime now, Findings& out) {
   for (const volumes::DataSet& set :
        volumes::data_sets(snapshot, volumes::homes_of_job(snapshot, out.subject.space, out.subject.id))) {
+    examine_restores(set, now, out);
+
     // Other conditions tell of data that is lost or out of reach.
     if (set.lacks_its_data()) continue;
     const auto settings = tables::kBackupSettings.find(snapshot, server::kBackupSettingsRow);
@@ -138,8 +156,8 @@ void examine_only_server(const state::Snapshot& snapshot, Findings& out) {
     out.add(
         kDataUnprotected, "",
         {"the cluster has one server, and only that has the recovery key, without which no snapshot can be restored",
-         "store what `steppe operator root keyring recovery-key DATA_DIR` prints there outside the cluster; this "
-         "ends with the next scheduled snapshot"});
+         "store what " + steps::print_recovery_key() +
+             " prints there outside the cluster; this ends with the next scheduled snapshot"});
   }
 }
 

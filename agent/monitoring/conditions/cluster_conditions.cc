@@ -220,16 +220,27 @@ void examine_server_logs(const state::Snapshot& snapshot, WallTime now, Findings
   }
 }
 
-void examine_server_pair(const std::vector<server::MemberHealth>& members, Findings& out) {
+Advice advise_on_pair(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members) {
+  const auto &first = members[0].server, &second = members[1].server;
+  if (first.member_id.empty() || second.member_id.empty())
+    return "start a third server, and run " + steps::join_server();
+
+  const auto demote = [&](const auto& one) {
+    return steps::demote_member({one.member_id, server::find_member(snapshot, one.member_id).row.name()});
+  };
+  return "add a third server with " + steps::add_server() + ", or go back to one with " + demote(first) + " or " +
+         demote(second);
+}
+
+void examine_server_pair(const state::Snapshot& snapshot, const std::vector<server::MemberHealth>& members,
+                         Findings& out) {
   if (members.size() != 2) return;
 
   const bool both_vote =
       std::ranges::all_of(members, [](const auto& one) { return one.voter || !one.server.as_needed; });
   if (both_vote) {
-    out.add(
-        kTwoServers, "",
-        {"the cluster has two servers, and stops if either of them fails",
-         "add a third server, or go back to one; see " + steps::promote_member() + " and " + steps::demote_member()});
+    out.add(kTwoServers, "",
+            {"the cluster has two servers, and stops if either of them fails", advise_on_pair(snapshot, members)});
     return;
   }
 
@@ -254,7 +265,7 @@ void examine_backups(const state::Snapshot& snapshot, WallTime now, Findings& ou
   std::string cause = "no scheduled snapshot has been saved";
   if (backup->last_success.unix_ns != 0) cause += " since " + whole_seconds(backup->last_success);
   if (!backup->error.empty()) cause += ": " + backup->error;
-  out.add(kBackupStale, "", {cause, "see " + steps::backup_status()});
+  out.add(kBackupStale, "", {cause, "correct that, and try again with " + steps::save_snapshot()});
 }
 
 void examine_upgrade(const state::Snapshot& snapshot, Findings& out) {
@@ -263,33 +274,27 @@ void examine_upgrade(const state::Snapshot& snapshot, Findings& out) {
   out.add(kUpgradeNotFinal, "",
           {std::format("all servers are upgraded, and what needs cluster version {} waits until the upgrade is final",
                        state::newest_cluster_version()),
-           "if you will not go back to the earlier release, run " + Advice(CommandLine("operator cluster finalize"))});
+           "if you will not go back to the earlier release, run " + steps::finalize_upgrade()});
 }
 
 Advice advise_on_machine_behind(const state::Snapshot& snapshot, const schema::Rollout& baseline,
                                 const rollout::MachineBehind& machine) {
   using enum rollout::MachineBehind::Standing;
-  Advice catch_up = CommandLine("rollout catch-up").operand(machine.name);
-  if (!machine.refused.empty()) {
-    const Advice forgive = CommandLine("machine forgive")
-                               .option("-node", machine.node_id.substr(0, 8))
-                               .operand(machine.refused.substr(0, 12));
-    catch_up = forgive + " and " + catch_up;
-  }
+  Advice catch_up = steps::catch_up(machine.name);
+  if (!machine.refused.empty()) catch_up = steps::forgive_image(machine.node_id, machine.refused) + " and " + catch_up;
 
   switch (machine.standing) {
     case kOnRequest: return "to update it, run " + catch_up;
     case kTakenBack: return "it stays there until you run " + catch_up;
     case kUnfit: return "correct that, and run " + catch_up;
-    case kImageGone: return "run " + Advice(CommandLine("image publish").placeholder("FILE")) + " and " + catch_up;
-    case kNetworkBoot:
-      return "offer that version by " + Advice(CommandLine("netboot enable").placeholder("IMAGE")) + ", and reboot it";
+    case kImageGone: return "run " + steps::publish_image() + " and " + catch_up;
+    case kNetworkBoot: return "offer that version by " + steps::enable_netboot() + ", and reboot it";
     case kDue: break;
   }
 
-  const Advice all = CommandLine("rollout catch-up");
+  const Advice all = steps::catch_up();
   if (!cluster_settings::kCatchUp.is_on(snapshot))
-    return "run " + all + "; " + CommandLine("cluster settings catch-up=on") + " makes that automatic";
+    return "run " + all + "; " + steps::catch_up_automatically() + " makes that automatic";
   if (rollout::open_rollout(snapshot)) return "the cluster runs " + all + " when the open rollout has ended";
 
   const std::string& window = baseline.spec().window();
@@ -362,7 +367,7 @@ Findings examine_cluster(const state::Snapshot& snapshot, const std::vector<serv
                          const std::vector<server::ExpiringCertificate>& certificates, WallTime now) {
   Findings out{{}, "cluster"};
   examine_servers(snapshot, members, out);
-  examine_server_pair(members, out);
+  examine_server_pair(snapshot, members, out);
   for (const server::MemberHealth& member : members) examine_server_pace(member, out);
   examine_upgrade(snapshot, out);
   examine_server_logs(snapshot, now, out);

@@ -41,7 +41,7 @@ std::pair<Kind, Advice> diagnose_fault(const state::Snapshot& snapshot, const st
     case health::FaultKind::kDriveFailing:
       return {kDriveFailing, "move the node's jobs and their data away with " + drain + ", then replace the disk"};
     case health::FaultKind::kArrayDegraded:
-      return {kArrayDegraded, "replace the disk, and add the new one to the array with mdadm --add; " +
+      return {kArrayDegraded, "replace the disk, and add the new one to the array with mdadm; " +
                                   steps::machine_disks(node_id) + " lists the disks"};
     case health::FaultKind::kBondDegraded:
       return {kBondDegraded, "check the card, its cable and its port on the switch"};

@@ -130,7 +130,7 @@ Advice how_to_undo_move(const state::Snapshot& snapshot, const schema::Job& job,
     for (const schema::HomeData& data : copy->data()) {
       if (data.moved_to().empty()) continue;
       return ". A move has left that copy, so first delete the newer ones and run " +
-             steps::cancel_move({job.namespace_(), data.name()}, node_id);
+             steps::cancel_move({{job.namespace_(), data.name()}, node_id, data.kind(), data.volume_id()});
     }
   }
   return "";
@@ -168,7 +168,7 @@ void examine_faults(const state::Snapshot& snapshot, const schema::Job& job, con
   const std::optional<Advice> recovery = how_to_recover(snapshot, home);
   if (recovery) first += ". You can also " + *recovery;
   else if (!unmounted && data.mount_point().empty())
-    first = "restore it with " + steps::restore_backup({home.namespace_(), home.job_id()}, home.name(), "");
+    first = "restore it with " + steps::restore_backup({home.namespace_(), home.job_id()}, home.name());
   first = how_to_repair(snapshot, copy->node_id(), recovery).value_or(first);
   out.add(kDataMissing, home.name(),
           {std::format("instance {} does not start: its {} {}{} on node {} {}", home.name(), data.kind(), data.name(),
@@ -403,7 +403,7 @@ bool examine_task_data(const schema::Allocation& alloc, const std::string& task,
   if (const auto held = last.find(model::kHeldBackFor); held != last.end()) {
     out.add(kTaskHeldBack, part,
             {std::format("task \"{}\" waits for {}", task, held->second),
-             "see why with " + steps::some_alloc_status() + " of that allocation; the task starts by itself afterwards",
+             "see why in " + steps::some_alloc_status() + " of that allocation; the task starts by itself afterwards",
              alloc.id()});
     return true;
   }
@@ -425,13 +425,13 @@ bool examine_binds(const schema::Job& job, const schema::Allocation& alloc, cons
     if (reason == reasons.end()) continue;
 
     const std::string bind = bind_of(job, seed);
-    out.add(kBindConflict, bind,
-            {std::format("the bind {} has none of its changed files on node {}: {}", bind, alloc.node_name(),
-                         reason->second),
-             std::format("deploy the project with -overwrite={0} to take your files, or with -keep={0} to drop your "
-                         "changes. In a cluster's folder, add that flag to the project's `options`",
-                         bind),
-             alloc.id()});
+    out.add(
+        kBindConflict, bind,
+        {std::format("the bind {} has none of its changed files on node {}: {}", bind, alloc.node_name(),
+                     reason->second),
+         "take your files with " + steps::settle_bind("-overwrite", bind) + ", or drop your changes with " +
+             steps::settle_bind("-keep", bind) + ". In a cluster's folder, add that flag to the project's `options`",
+         alloc.id()});
   }
   return true;
 }

@@ -12,6 +12,7 @@
 #include "agent/model/schedule/pause.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/schema/plan.pb.h"
+#include "agent/server/core/core.h"
 #include "agent/state/edge/edge_nodes.h"
 #include "init/base/text.h"
 
@@ -57,7 +58,7 @@ std::optional<Diagnosis> why_not_evaluated(const JobInstances& instances) {
   if (newest && newest->status() == state::EvalStatus::kPending && newest->decode().wait_until() == 0) {
     return Diagnosis{"its evaluation has not run yet",
                      "if the scheduler is paused, resume it with " +
-                         Advice(CommandLine("operator scheduler set-config -pause-eval-broker=false"))};
+                         steps::resume_scheduler(server::scheduler_config(instances.snapshot))};
   }
   return std::nullopt;
 }

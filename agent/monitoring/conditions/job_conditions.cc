@@ -606,8 +606,6 @@ Diagnosis diagnose_lost_subnet(const schema::FloatingAddress& declared, const ad
       std::format("the floating address {} belongs to the network {}, and the ready nodes are on {}",
                   declared.address(), declared.subnet(),
                   join(lost.subnets | std::views::take(kMaxSubnetsNamed) | std::ranges::to<std::vector>(), ", "));
-  CommandLine declare("address add");
-  declare.in(job.ns());
 
   // Only the prefix length may have changed.
   const auto has_it = [&](const std::string& subnet) {
@@ -615,14 +613,14 @@ Diagnosis diagnose_lost_subnet(const schema::FloatingAddress& declared, const ad
         .contains(or_default(kernel::IpAddress::parse(declared.address())));
   };
   if (std::ranges::any_of(lost.subnets, has_it))
-    return {cause, "declare it again with " + Advice(declare.operand(declared.address())) + ", and run the job again"};
+    return {cause,
+            "declare it again with " + steps::add_address(job.ns(), declared.address()) + ", and run the job again"};
 
   const bool is_ingress = job.ns() == ingress::kNamespace && job.id() == ingress::kJob;
-  const Advice use = is_ingress ? Advice(CommandLine("ingress enable -floating-address").placeholder("IP"))
-                                : Advice("`steppe_address`, or `address` in a Compose file");
+  const Advice use = is_ingress ? steps::float_ingress() : Advice("`steppe_address`, or `address` in a Compose file");
   const std::string first = lost.absent_node.empty() ? "" : std::format("bring node {} back, or ", lost.absent_node);
   return {cause, first + "change the address: declare a free one of the new network with " +
-                     Advice(declare.placeholder("IP")) + ", and give it to the job by " + use};
+                     steps::add_address(job.ns()) + ", and give it to the job by " + use};
 }
 
 void examine_addresses(const state::Snapshot& snapshot, const state::JobView& job, WallTime now, Findings& out) {
@@ -633,7 +631,7 @@ void examine_addresses(const state::Snapshot& snapshot, const state::JobView& jo
     if (!declared || declared->namespace_() != job.ns()) {
       out.add(kAddressUnanswered, address,
               {name + " is not declared for the job's namespace",
-               "declare it with " + Advice(CommandLine("address add").in(job.ns()).operand(address))});
+               "declare it with " + steps::add_address(job.ns(), address)});
       continue;
     }
 

@@ -196,6 +196,8 @@ inline constexpr Kind kBackupStale{"backup-stale", kWarning};
 // A backup, a repository check or a trial restore has failed, or the latest backup lacks a volume. See
 // docs/reference/backups.md#repair-a-repository.
 inline constexpr Kind kBackupFailing{"backup-failing", kWarning, std::chrono::minutes(6)};  // after one retry
+// A job's last restore has failed. It ends with the next restore, with `backup restore -cancel`, or after a week.
+inline constexpr Kind kRestoreFailed{"restore-failed", kWarning};
 // Backups were paused, or the cluster was restored.
 inline constexpr Kind kBackupsPaused{"backups-paused", kWarning};
 // Backups are set up, and a node's restic is older than 0.14.
@@ -249,6 +251,6 @@ inline constexpr Kind kKinds[] = {kServiceDown,      kCheckFailing,        kServ
                                   kServerDiskSlow,   kServerStarved,       kAddressUnanswered,  kAddressConflict,
                                   kRouteUnreachable, kRouteDegraded,       kLoginBypassed,      kMachineBehind,
                                   kScheduleIgnored,  kMachineTakenBack,    kAgentTooOld,        kClusterOpen,
-                                  kNodeFilling,      kBindConflict};
+                                  kNodeFilling,      kBindConflict,        kRestoreFailed};
 
 }  // namespace steppe::conditions

@@ -10,6 +10,7 @@
 #include "agent/model/groups/together.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/home_conditions.h"
+#include "agent/monitoring/conditions/recovery_advice.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/scheduler/causes/placement_causes.h"
 #include "agent/scheduler/feasibility.h"
@@ -18,6 +19,7 @@
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/state/tables/tables.h"
+#include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
 
@@ -154,13 +156,31 @@ std::optional<Diagnosis> unusable_volume(const Unplaced& what) {
       continue;
 
     if (volume.state() == volumes::kMoving) {
-      return Diagnosis{std::format("its volume {} is being moved from node {}", volume.name(), node->name()),
-                       "wait for the move, or end it with " +
-                           steps::cancel_move({volume.namespace_(), volume.name()}, volume.node_id())};
+      return Diagnosis{
+          std::format("its volume {} is being moved from node {}", volume.name(), node->name()),
+          "wait for the move, or end it with " +
+              steps::cancel_move(
+                  {{volume.namespace_(), volume.name()}, volume.node_id(), model::kHostVolume, volume.id()})};
     }
     if (volume.state() == "unavailable" && node->placeable()) {
       return Diagnosis{std::format("its volume {} is unavailable on node {}", volume.name(), node->name()),
                        "see that node's log for why it does not offer the volume"};
+    }
+  }
+  return std::nullopt;
+}
+
+// An empty volume of the same name would become the latest backup, so the restore comes first.
+std::optional<Diagnosis> deleted_volume(const Unplaced& what) {
+  for (const schema::Home& home : volumes::homes_of_job(what.snapshot, what.job.namespace_(), what.job.id())) {
+    if (home.task_group() != what.group.name()) continue;
+
+    for (const schema::HomeData& data : volumes::data_at_stake(what.snapshot, home)) {
+      if (!volumes::was_deleted(what.snapshot, home.namespace_(), home.copies(0), data)) continue;
+      const std::optional<Advice> recovery = how_to_recover(what.snapshot, home);
+      if (!recovery) continue;
+      return Diagnosis{std::format("its volume {} was deleted", data.name()),
+                       *recovery + ", or create an empty one with " + steps::create_volume(home.namespace_())};
     }
   }
   return std::nullopt;
@@ -209,6 +229,7 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
       return {std::format("the driver {} is missing or disabled on {}", join(ask.drivers, " or "), nodes),
               "correct `driver`, or enable it; " + steps::some_node_details() + " lists a node's drivers"};
     case kVolume:
+      if (auto deleted = deleted_volume(what)) return *std::move(deleted);
       return {std::format("{} ({})", cause.key, nodes),
               "compare `source` with " + steps::list_volumes(what.job.namespace_()) + ", or create the volume with " +
                   steps::create_volume(what.job.namespace_())};

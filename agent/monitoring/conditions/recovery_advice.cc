@@ -29,10 +29,8 @@ std::optional<Advice> how_to_recover(const state::Snapshot& snapshot, const sche
   std::string backup = "its backup of " + format_rfc3339({saved_at / std::nano::den * std::nano::den});
   // A restored state knows only of the backups before its snapshot. A restore takes the target's latest.
   if (server::backups_are_paused(snapshot)) backup += " (or a later one, if the target has it)";
-  const std::string question = std::format("Restore {} from {}?", home.name(), backup);
   const std::string word = volumes::word_for(snapshot, home);
-  Advice restore =
-      "restore " + backup + " with " + steps::restore_backup({home.namespace_(), word}, home.name(), question);
+  Advice restore = "restore " + backup + " with " + steps::restore_backup({home.namespace_(), word}, home.name());
 
   const bool is_doubtful = !repository->check_error().empty() || !repository->trial().error().empty();
   if (is_doubtful) restore += " (its last check has failed: see " + steps::show_backups() + ")";

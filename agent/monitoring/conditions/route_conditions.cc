@@ -6,7 +6,6 @@
 #include "agent/ingress/loaded_routes.h"
 #include "agent/ingress/observed_routes.h"
 #include "agent/ingress/route_text.h"
-#include "agent/model/advice/command_line.h"
 #include "agent/monitoring/conditions/instance_conditions.h"
 #include "agent/monitoring/conditions/steps.h"
 #include "agent/state/tables/tables.h"
@@ -71,8 +70,7 @@ void examine_unloaded(const schema::IngressRoute& route, Findings& out) {
   if (route.waits_until_ns() != 0) {
     out.add(kRoutePending, "orders",
             {std::format("the route {} is not served yet: {}", address, ingress::problem_of(route)),
-             "wait, or use an authority without that limit: " +
-                 Advice(CommandLine("ingress enable -acme-directory").placeholder("URL"))});
+             "wait, or use an authority without that limit: " + steps::choose_authority()});
   } else if (route.state() == ingress::route_state::kFailed) {
     out.add(
         kCaddyfileRefused, part_of(route, out, address),
@@ -128,7 +126,7 @@ Advice how_to_get_accepted(const schema::IngressRoute& route) {
     return "choose another name, or remove it from that namespace's jobs";
   if (route.device().empty())
     return "change the service's tags; if it needs no login, replace them by steppe.https=NAME";
-  return std::format("give the device a name of its own, and a {} as `htpasswd -nB USER` prints it",
+  return std::format("give the device a name of its own, and a {} with a bcrypt hash, as htpasswd prints it",
                      ingress::kLoginItem);
 }
 
@@ -141,13 +139,12 @@ void examine_routes(const state::Snapshot& snapshot, Findings& out) {
   if (ingress::is_write_failure(row->load_failure())) {
     out.add(kCaddyfileRefused, "",
             {"no change of a route takes effect, since " + one_line(row->load_failure(), 400),
-             "get the job that ships, which has room for all routes, with " + Advice(CommandLine("ingress enable")) +
+             "get the job that ships, which has room for all routes, with " + steps::enable_ingress() +
                  ", or raise `secrets` in the resources of an edited one"});
   } else if (!row->load_failure().empty()) {
     out.add(kCaddyfileRefused, "",
             {"Caddy refuses its file, so no change of a route takes effect: " + one_line(row->load_failure(), 400),
-             "correct the job's Caddyfile, or go back to the one that ships with " +
-                 Advice(CommandLine("ingress enable -replace"))});
+             "correct the job's Caddyfile, or go back to the one that ships with " + steps::replace_ingress()});
   }
 
   for (const schema::IngressRoute& route : row->routes()) {

@@ -106,7 +106,9 @@ void examine_standbys(const state::Snapshot& snapshot, WallTime now, Findings& o
       out.add(kFailoverFailed, name,
               {std::format("instance {} has not failed over to node {}: {}", name, standby.failover().node_name(),
                            standby.failover().error()),
-               "remove the cause, and run " + steps::fail_over(standby_as_copy(standby), "")});
+               "remove the cause, and run " + steps::fail_over(standby_as_copy(standby)) +
+                   ". If that node has files of its own, give those up with " +
+                   steps::fail_over_replacing(standby_as_copy(standby))});
     }
 
     const model::StandbyPolicy& policy = set.policy;
@@ -136,9 +138,7 @@ std::optional<Advice> how_to_fail_over(const state::Snapshot& snapshot, std::str
            steps::fail_over_replacing(standby_as_copy(set.standby));
   }
 
-  const std::string question =
-      std::format("Start {} on {}? What it has written since stays on its old node.", set.name, copy);
-  return "start it on " + as_prose(copy) + " with " + steps::fail_over(standby_as_copy(set.standby), question);
+  return "start it on " + as_prose(copy) + " with " + steps::fail_over(standby_as_copy(set.standby));
 }
 
 std::string describe_stake(const state::Snapshot& snapshot, std::string_view key) {

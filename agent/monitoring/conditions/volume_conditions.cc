@@ -134,7 +134,7 @@ void examine_full_volumes(const state::Snapshot& snapshot, const schema::Node& n
       continue;
     }
 
-    const Advice advice = "delete files in it, or raise `capacity_min` in its file and run " +
+    const Advice advice = "delete files in it, or raise its `capacity_min` with " +
                           steps::change_volume({volume->namespace_(), volume->id()});
     Finding& found = out.add(kVolumeFull, name, {std::format("{} on node {}", cause, node.name()), advice});
     set_volume(found.condition, {volume->namespace_(), volume->name()}, jobs_using(snapshot, *volume));
@@ -148,11 +148,13 @@ void examine_moves(const state::Snapshot& snapshot, WallTime now, Findings& out)
     if (move.status() != volumes::kMoveRunning || move.instances().empty()) continue;
 
     const steps::Named volume{move.space(), move.name()};
-    add_move(snapshot, kVolumeMoving, move, out,
-             {std::format("the jobs of volume {} are stopped while it moves to node {}", move.name(),
-                          move_end_name(snapshot, move.target_node_id())),
-              steps::follow_move(volume, move.source_node_id()) + " follows it; " +
-                  steps::cancel_move(volume, move.source_node_id()) + " starts them on the old copy"});
+    const std::string kind = volumes::moved_kind(move), volume_id = move.named() ? "" : move.source_id();
+    add_move(
+        snapshot, kVolumeMoving, move, out,
+        {std::format("the jobs of volume {} are stopped while it moves to node {}", move.name(),
+                     move_end_name(snapshot, move.target_node_id())),
+         steps::follow_move(volume, move.source_node_id()) + " follows it; " +
+             steps::cancel_move({volume, move.source_node_id(), kind, volume_id}) + " starts them on the old copy"});
   }
 }
 

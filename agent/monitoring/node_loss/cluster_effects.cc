@@ -52,17 +52,14 @@ std::optional<SavedState> newest_saved_state(const state::Snapshot& snapshot) {
   const auto settings = tables::kBackupSettings.find(snapshot, server::kBackupSettingsRow);
   const auto repository = tables::kBackupRepositories.find(snapshot, restic::kClusterRepository);
   if (settings && repository && repository->has_latest()) {
-    CommandLine command("backup rebuild -old-cluster-is-gone");
-    if (!settings->endpoint().empty()) command.option("-s3-endpoint", settings->endpoint());
-    command.option("-secret", "FILE").placeholder(settings->target());
-    saved = {{repository->latest().time()}, settings->target(), command};
+    saved = {{repository->latest().time()},
+             settings->target(),
+             steps::rebuild_from_backups(settings->target(), settings->endpoint())};
   }
 
   const std::optional<server::BackupState> scheduled = server::backup_state(snapshot);
   if (scheduled && scheduled->last_success > (saved ? saved->time : WallTime())) {
-    CommandLine command("cluster restore -old-cluster-is-gone");
-    command.option("-recovery-key", "FILE").placeholder("SNAPSHOT");
-    saved = {scheduled->last_success, scheduled->target, command};
+    saved = {scheduled->last_success, scheduled->target, steps::restore_snapshot()};
   }
   return saved;
 }
@@ -97,7 +94,7 @@ void add_quorum(const Death& death, const std::vector<MemberHealth>& servers, co
   const auto needed = voters / 2 + 1;
   const std::string count = std::format("{} of {} voting servers would be left", left, voters);
   if (left < needed) {
-    const Advice recover = CommandLine("operator cluster recover").placeholder("DATA_DIR");
+    const Advice recover = steps::recover_quorum();
     death.add(kQuorumEnds, about_cluster(),
               {count + ", which is no quorum. Tasks would run on, except those with a failover lease. Nothing would "
                        "move or fail over until the quorum is back",

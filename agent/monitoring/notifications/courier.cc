@@ -66,6 +66,11 @@ void Courier::describe(schema::NotificationTarget& out) const {
   out.set_last_error(last_error_);
 }
 
+void Courier::note_test(const Result<>& sent) {
+  last_error_ = sent.ok() ? "" : sent.error().message();
+  if (sent.ok()) last_success_ = core_.loop.wall();
+}
+
 uint64_t Courier::target_index() const {
   return tables::kNotificationTargets.row_index(core_.store.snapshot(), target_.name());
 }

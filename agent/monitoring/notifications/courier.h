@@ -29,6 +29,8 @@ class Courier {
   // Returns when the target is changed or deleted, or this server no longer leads.
   io::Task<void> run(std::stop_token stop);
   void describe(schema::NotificationTarget& out) const;
+  // Makes describe() tell of a test message, until the next delivery.
+  void note_test(const Result<>& sent);
 
   // A restore turns the stored set back, but not what the target has been told. remember() comes before run().
   const conditions::ConditionMap& announced() const { return announced_; }

@@ -33,6 +33,11 @@ Outcome<> try_template(const Target& target, const std::string& region, WallTime
   return {};
 }
 
+endpoint::Failure target_conflict(uint64_t cas) {
+  const char* cause = cas == 0 ? "exists already" : "has changed since it was read";
+  return {409, Code::kExists, std::format("The target {}. Nothing was written.", cause)};
+}
+
 }  // namespace
 
 void Notifier::add_methods(endpoint::Dispatcher& dispatcher) {
@@ -58,6 +63,10 @@ Notifier::Done Notifier::list(const schema::EmptyRequest&, const endpoint::Call&
 
 Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const endpoint::Call&,
                                schema::GenericReply& reply) {
+  if (request.has_cas() &&
+      request.cas() != tables::kNotificationTargets.row_index(core_.store.snapshot(), request.name()))
+    co_return target_conflict(request.cas());
+
   schema::NotificationRequest whole = request;
   if (const Result<Target> before = open_target(core_, request.name()); before.ok()) keep_secrets(*before, whole);
   STEPPE_CO_TRY(const Target target, checked_target(whole));
@@ -76,11 +85,14 @@ Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const
   STEPPE_CO_TRY(schema::ItemWrite write,
                 core_.keyring->seal_item(tables::kNotificationTargets, request.name(),
                                          target.settings.SerializeAsString(), target.secrets.SerializeAsString()));
-  co_return co_await server::ItemBatch()
-      .add(std::move(write))
-      .erase(tables::kFailingTargets, request.name())
-      .erase(tables::kClusterFacts, reached_row(request.name()))
-      .commit(core_, *reply.mutable_meta());
+  server::ItemBatch batch;
+  batch.add(std::move(write));
+  if (request.has_cas()) batch.if_index(request.cas());
+  batch.erase(tables::kFailingTargets, request.name()).erase(tables::kClusterFacts, reached_row(request.name()));
+
+  const Outcome<> stored = co_await batch.commit(core_, *reply.mutable_meta());
+  if (!stored.ok() && stored.error().code() == Code::kExists) co_return target_conflict(request.cas());
+  co_return stored;
 }
 
 Notifier::Done Notifier::remove(const schema::NotificationRequest& request, const endpoint::Call&,
@@ -107,6 +119,10 @@ Notifier::Done Notifier::test(const schema::NotificationRequest& request, const 
   STEPPE_CO_TRY(Post post, compose(target, test_message(core_.settings.region, now), now));
 
   const Result<> sent = co_await send_(std::move(post), call.deadline().stop);
+  const auto courier = couriers_.find(request.name());
+  if (courier != couriers_.end() &&
+      tables::kNotificationTargets.row_index(core_.store.snapshot(), request.name()) == index)
+    courier->second->note_test(sent);
   if (!sent.ok())
     co_return endpoint::Failure(500, Code::kIo, "the message was not delivered: " + sent.error().message());
 

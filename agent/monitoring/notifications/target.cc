@@ -76,6 +76,7 @@ bool is_same_receiver(const std::string& one, const std::string& other) {
 
 void keep_secrets(const Target& before, schema::NotificationRequest& request) {
   schema::NotificationSecrets& secrets = *request.mutable_secrets();
+  if (secrets.url().empty() && request.target().type() == before.settings.type()) secrets.set_url(before.secrets.url());
   if (!secrets.has_body_template() && request.target().type() == before.settings.type())
     secrets.set_body_template(before.secrets.body_template());
   if (!is_same_receiver(secrets.url(), before.secrets.url())) return;
@@ -93,6 +94,8 @@ Result<Target> checked_target(const schema::NotificationRequest& request) {
   settings.set_name(request.name());
   settings.clear_last_success();
   settings.clear_last_error();
+  settings.clear_create_index();
+  settings.clear_modify_index();
 
   const std::vector<std::string> types{"ntfy", "slack", "discord", "telegram", "alertmanager", "webhook", "heartbeat"};
   if (!std::ranges::contains(types, settings.type()))

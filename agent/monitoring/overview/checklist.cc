@@ -4,7 +4,7 @@
 #include <format>
 
 #include "agent/ingress/ingress_job.h"
-#include "agent/model/advice/command_line.h"
+#include "agent/monitoring/conditions/steps.h"
 #include "agent/monitoring/notifications/courier.h"
 #include "agent/schema/ingress.pb.h"
 #include "agent/server/backups/backup_rules.h"
@@ -15,6 +15,8 @@
 namespace steppe::overview {
 namespace {
 
+namespace steps = conditions::steps;
+
 struct ClusterFacts {
   const state::Snapshot& snapshot;
   const std::vector<server::MemberHealth>& members;
@@ -23,7 +25,7 @@ struct ClusterFacts {
 
 struct Verdict {
   std::string detail;
-  std::optional<CommandLine> next = {};  // absent if the item is done
+  std::optional<conditions::Advice> next = {};  // absent if the item is done
 };
 
 Verdict judge_servers(const ClusterFacts& facts) {
@@ -32,7 +34,7 @@ Verdict judge_servers(const ClusterFacts& facts) {
   if (voters >= 3) return {std::format("{} servers vote.", voters)};
   if (facts.members.size() >= 3) {
     return {std::format("Only {} of the {} servers can vote now.", voters, facts.members.size()),
-            CommandLine("operator autopilot health")};
+            steps::server_health()};
   }
 
   const std::string detail = std::format("The cluster has {}, and needs three to survive the loss of one.",
@@ -40,14 +42,14 @@ Verdict judge_servers(const ClusterFacts& facts) {
   const bool takes_tokens =
       std::ranges::any_of(facts.members, [](const auto& one) { return !one.server.member_id.empty(); }) ||
       facts.snapshot.item_index(tables::kClusterAuthority) != 0;
-  if (takes_tokens) return {detail, CommandLine("cluster token create").option("-role", "server")};
-  return {detail + " Start another server, and give its address.", CommandLine("server join").placeholder("ADDRESS")};
+  if (takes_tokens) return {detail, steps::add_server()};
+  return {detail + " Start another server, and give its address.", steps::join_server()};
 }
 
 Verdict judge_paused_backups(const state::Snapshot& snapshot) {
   if (server::target_may_be_foreign(snapshot)) {
     return {"They are paused, and the target may have another cluster's. To bring that one back, use a blank host.",
-            CommandLine("backup rebuild -old-cluster-is-gone").option("-secret", "FILE").placeholder("TARGET")};
+            steps::rebuild_from_backups()};
   }
 
   const auto awaits_data = [&](const schema::Home& home) {
@@ -56,26 +58,26 @@ Verdict judge_paused_backups(const state::Snapshot& snapshot) {
   };
   if (snapshot.restored_index() != 0 && std::ranges::any_of(tables::kHomes.list(snapshot), awaits_data)) {
     return {"They are paused, and some data is missing. Unless its node returns, restore it before you resume them.",
-            CommandLine("backup restore -all")};
+            steps::restore_all()};
   }
-  return {"They are paused. Resume them, unless another cluster writes to the target.", CommandLine("backup resume")};
+  return {"They are paused. Resume them, unless another cluster writes to the target.", steps::resume_backups()};
 }
 
 Verdict judge_backups(const ClusterFacts& facts) {
   const auto settings = tables::kBackupSettings.find(facts.snapshot, server::kBackupSettingsRow);
   if (!settings) {
-    return {"None are set up. TARGET is s3://BUCKET/PREFIX, or a directory that all servers share.",
-            CommandLine("backup setup").placeholder("TARGET")};
+    return {"None are set up. Their target is s3://BUCKET/PREFIX, or a directory that all servers share.",
+            steps::set_up_backups()};
   }
   if (server::backups_are_paused(facts.snapshot)) return judge_paused_backups(facts.snapshot);
   if (!settings->owner_has_secret()) {
     return {
         "Their secret is not known to have left the cluster, and no backup can be read without it. Keep it elsewhere.",
-        CommandLine("backup setup -detach")};
+        steps::show_backup_secret()};
   }
   if (settings->on_server_disk() && facts.members.size() == 1) {
     return {"They are on the only server's own disk, and would be lost with it. Name a share or s3://BUCKET/PREFIX.",
-            CommandLine("backup setup").placeholder("TARGET")};
+            steps::set_up_backups()};
   }
 
   bool is_absent = false, is_failing = false;
@@ -88,15 +90,14 @@ Verdict judge_backups(const ClusterFacts& facts) {
                  row.latest().partial();
   }
 
-  if (is_failing) return {"They are set up, but one has failed.", CommandLine("backup status")};
-  if (is_absent) return {"They are set up, but some data has no recent backup.", CommandLine("backup run")};
+  if (is_failing) return {"They are set up, but one has failed.", steps::show_backups()};
+  if (is_absent) return {"They are set up, but some data has no recent backup.", steps::run_backups()};
 
   const auto awaits_choice = [&](const schema::Home& home) {
     return volumes::awaits_edge_choice(facts.snapshot, home);
   };
   if (std::ranges::any_of(tables::kHomes.list(facts.snapshot), awaits_choice)) {
-    return {"Choose whether the volumes of edge nodes are backed up over their links. -edge=false leaves them out.",
-            CommandLine("backup setup -edge")};
+    return {"Choose whether the volumes of edge nodes are backed up over their links.", steps::back_up_edge_nodes()};
   }
   if (settings->has_edge() && !settings->edge())
     return {"The cluster and its data have recent backups, except for the volumes of edge nodes."};
@@ -105,7 +106,7 @@ Verdict judge_backups(const ClusterFacts& facts) {
 
 Verdict judge_notification(const ClusterFacts& facts) {
   Verdict verdict{"Nobody is told when something fails. Other types are slack, discord, telegram and webhook.",
-                  CommandLine("notify set").option("-type", "ntfy").operand("phone").placeholder("URL")};
+                  steps::add_notification_target()};
 
   for (const schema::NotificationTarget& target : tables::kNotificationTargets.list(facts.snapshot)) {
     const bool fails = facts.snapshot.item(tables::kFailingTargets, target.name()).has_value();
@@ -114,7 +115,7 @@ Verdict judge_notification(const ClusterFacts& facts) {
 
     verdict = {fails ? std::format("Messages to {} fail.", target.name())
                      : std::format("No message is known to have reached {}.", target.name()),
-               CommandLine("notify test").operand(target.name())};
+               steps::test_target(target.name())};
   }
   return verdict;
 }
@@ -123,14 +124,14 @@ Verdict judge_notification(const ClusterFacts& facts) {
 Verdict judge_address(const ClusterFacts& facts) {
   const std::vector<schema::FloatingAddress> all = tables::kFloatingAddresses.list(facts.snapshot);
   if (all.empty()) {
-    return {"No floating address follows a job to another node. IP is a free one of the nodes' network.",
-            CommandLine("address add").placeholder("IP")};
+    return {"No floating address follows a job to another node. It takes a free one of the nodes' network.",
+            steps::add_address("default")};
   }
 
   const auto is_held = [&](const auto& one) { return addresses::holder_of(facts.snapshot, one.address()).has_value(); };
   if (std::ranges::any_of(all, is_held)) return {"A node holds a floating address."};
   return {"One is declared, but no node holds it. A group asks for it by the meta key steppe_address.",
-          CommandLine("address list").in("*")};
+          steps::list_addresses()};
 }
 
 // Is listed only while the leader sees a certificate from that root.
@@ -141,7 +142,7 @@ Verdict judge_root(const ClusterFacts& facts) {
   for (const schema::IngressRoutes& row : tables::kIngressRoutes.list(facts.snapshot)) {
     if (std::ranges::none_of(row.routes(), has_caddys_root)) continue;
     return {"The ingress's root can certify any name to the browsers that trust it. They must then import the new one.",
-            CommandLine("ingress enable -rotate-root")};
+            steps::rotate_ingress_root()};
   }
   return {};
 }
@@ -176,7 +177,8 @@ schema::ChecklistReply checklist_of(const state::Snapshot& snapshot, const std::
     if (!verdict.next) continue;
 
     item.set_state(snapshot.item(tables::kClusterFacts, dismissal_row(rule.name)) ? "dismissed" : "missing");
-    item.set_command(verdict.next->text());
+    item.set_command(verdict.next->only_step().text());
+    *item.mutable_step() = verdict.next->only_step().command();
   }
   return reply;
 }

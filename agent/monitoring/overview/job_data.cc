@@ -39,6 +39,7 @@ struct Contents {
   std::map<std::string, Pieces> by_node;  // by its name
   std::vector<schema::Home> backed_up;  // those that want it
   Pieces left_out;  // of backups
+  Pieces deleted;
   bool has_changes = false, is_lost = false;
 };
 
@@ -61,6 +62,7 @@ Contents contents_of(const state::Snapshot& snapshot, const schema::Job& job, co
       add_piece(pieces, piece);
     for (const schema::HomeData& piece : pieces) {
       add_piece(out.by_node[home.copies(0).node_name()], piece);
+      if (volumes::was_deleted(snapshot, home.namespace_(), home.copies(0), piece)) add_piece(out.deleted, piece);
       if (volumes::is_unchanged(piece)) continue;
       out.has_changes = true;
       add_piece(wants_backups && piece.kind() != model::kStickyDisk ? saved : out.left_out, piece);
@@ -98,7 +100,8 @@ void describe_risk(const volumes::DataSet& set, const Contents& contents, const 
   out.set_at_risk(text);
 }
 
-std::string fault_of(const schema::BackupRepository& row) {
+std::string fault_of(const schema::BackupRepository& row, WallTime now) {
+  if (server::has_failed_restore(row, now)) return "its last restore has failed";
   if (!row.error().empty()) return "the last attempt has failed";
   if (!row.check_error().empty()) return "its check has failed";
   if (!row.trial().error().empty()) return "its last trial restore has failed";
@@ -144,7 +147,8 @@ struct KnownBackups {
   bool is_outdated = false;  // A row is as in a restored state, so the target may have newer backups.
 };
 
-KnownBackups known_backups(const state::Snapshot& snapshot, const volumes::DataSet& set, const Contents& contents) {
+KnownBackups known_backups(const state::Snapshot& snapshot, const volumes::DataSet& set, const Contents& contents,
+                           WallTime now) {
   KnownBackups known;
   for (const schema::Home& home : contents.backed_up) {
     schema::BackupRepository row = row_of(snapshot, set, home);
@@ -157,7 +161,7 @@ KnownBackups known_backups(const state::Snapshot& snapshot, const volumes::DataS
     const uint64_t index = tables::kBackupRepositories.row_index(snapshot, row.path());
     const bool is_held = home.copies(0).status() == volumes::kUnconfirmed && server::backups_are_paused(snapshot);
     if (index != 0 && (index <= snapshot.restored_index() || is_held)) known.is_outdated = true;
-    else known.faults.insert(fault_of(row));
+    else known.faults.insert(fault_of(row, now));
   }
   return known;
 }
@@ -196,6 +200,7 @@ std::string place_of(const volumes::DataSet& set, const Contents& contents) {
 
   if (!set.cause.empty()) parts.push_back(set.cause);
   else if (contents.is_lost) parts.emplace_back("it has lost its data");
+  else if (!contents.deleted.empty()) parts.push_back("deleted: " + volumes::describe_data(contents.deleted));
   return join(parts, "; ");
 }
 
@@ -256,7 +261,7 @@ void describe_job_data(const state::Snapshot& snapshot, const Unheard& unheard, 
     if (unheard.has(snapshot, volumes::find_node(snapshot, set.node_id())))
       one.mutable_place()->append("; that node is out of contact");
 
-    const KnownBackups known = known_backups(snapshot, set, contents);
+    const KnownBackups known = known_backups(snapshot, set, contents, now);
     describe_backup(snapshot, contents, known, now, one);
 
     volumes::DataLoss loss = volumes::data_loss(snapshot, set, now);

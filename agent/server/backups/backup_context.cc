@@ -72,8 +72,9 @@ Result<BackupTarget> BackupContext::stored_target() {
 
   STEPPE_TRY(const Keyring::Opened opened, core.keyring->open_item(tables::kBackupSettings, *item));
   BackupTarget target;
+  target.index = tables::kBackupSettings.row_index(snapshot, kBackupSettingsRow);
   if (!target.settings.ParseFromString(opened.shown) || !target.keys.ParseFromString(opened.secret.reveal()))
-    return {Code::kCorrupt, "the settings of backups are damaged: run `steppe backup setup` with -secret"};
+    return {Code::kCorrupt, "the settings of backups are damaged: set them up again, with their secret"};
   return target;
 }
 
@@ -109,6 +110,25 @@ io::Task<Result<bool>> BackupContext::has_repository(const BackupTarget& target,
 
   STEPPE_CO_TRY(const auto superseded, co_await store->read(path + "/" + restic::kSupersededConfig, 0, 1));
   co_return superseded.has_value();
+}
+
+// The name of a repository has a dot, so none is called "volumes" or "files".
+io::Task<Result<std::vector<std::string>>> BackupContext::repository_paths(const BackupTarget& target,
+                                                                           std::stop_token stop) {
+  std::vector<std::string> paths{restic::kClusterRepository};
+  for (std::vector<std::string> unread{"homes"}; !unread.empty();) {
+    const std::string directory = std::move(unread.back());
+    unread.pop_back();
+
+    STEPPE_CO_TRY(const auto store, open_store(target, io::Deadline::in(core.loop, kBriefStepLimit, stop)));
+    STEPPE_CO_TRY(const std::vector<std::string> names, co_await store->directories_in(directory));
+    for (const std::string& name : names) {
+      const std::string path = std::format("{}/{}", directory, name);
+      if (directory == "homes" || name == "volumes" || name == "files") unread.push_back(path);
+      else paths.push_back(path);
+    }
+  }
+  co_return paths;
 }
 
 io::Task<Result<bool>> BackupContext::is_on_server_disk(const BackupTarget& target, std::stop_token stop) {
@@ -174,6 +194,8 @@ io::Task<Result<schema::BackupProgress>> BackupContext::follow(schema::BackupOrd
     const endpoint::Outcome<> asked =
         co_await volumes_.call_node(endpoint::Method::kClientBackupOrder, order, progress, stop, kBriefStepLimit);
     if (asked.ok() && progress.done()) co_return progress;
+    // The leader's own node answers a call that is stopped as if its wait had run out.
+    if (stop.stop_requested()) co_return Error(Code::kCancelled, "the run of restic was stopped");
     if (asked.ok()) {
       order.set_poll(true);
       heard = core.loop.now();

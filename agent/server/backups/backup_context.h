@@ -17,6 +17,7 @@ namespace steppe::server {
 struct BackupTarget {
   schema::BackupSettings settings;
   schema::BackupKeys keys;
+  uint64_t index = 0;  // of their row, when it was read
 };
 
 // What the leader's work on backups has in common: the target, restic here and on nodes, and the rows. Loop thread.
@@ -39,6 +40,8 @@ class BackupContext {
   Result<BackupTarget> stored_target();
   std::shared_ptr<RepositoryAccess> open(const BackupTarget& target, std::string path, Rights rights);
   io::Task<Result<bool>> has_repository(const BackupTarget& target, std::string path, std::stop_token stop);
+  // Returns the paths that may have a repository with backups, whether or not the cluster has their rows.
+  io::Task<Result<std::vector<std::string>>> repository_paths(const BackupTarget& target, std::stop_token stop);
   io::Task<Result<bool>> is_on_server_disk(const BackupTarget& target, std::stop_token stop);
 
   // Checks that this server has a restic that is new enough.

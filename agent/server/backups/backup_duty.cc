@@ -76,6 +76,15 @@ bool needs_check(const schema::BackupSettings& settings, const schema::BackupRep
 
 }  // namespace
 
+BackupDuty::BackupDuty(BackupContext& context)
+    : context_(context),
+      core_(context.core),
+      secret_change_(context, {.try_take =
+                                   [this](const std::string& path) {
+                                     return workers_.try_emplace(path, Worker{Kind::kKeys}).second;
+                                   },
+                               .give_back = [this](const std::string& path) { end_work(path); }}) {}
+
 io::Task<endpoint::Outcome<>> BackupDuty::try_update_rows(const std::set<state::JobName>& jobs) {
   ItemBatch batch;
   int read = 0;
@@ -231,6 +240,10 @@ io::Task<void> BackupDuty::work(BackupTarget target, schema::BackupRepository re
     core_.log.warn("the result of a backup was not stored", {{"repository", path}, {"error", recorded.error()}});
     (void)co_await io::sleep_for(core_.loop, std::chrono::seconds(5), stop.get_token());
   }
+  end_work(path);
+}
+
+void BackupDuty::end_work(const std::string& path) {
   workers_.erase(path);
   looks_.set(path, core_.loop.now());
   core_.duties.wake(Duty::kBackups);
@@ -277,6 +290,7 @@ io::Task<endpoint::Outcome<>> BackupDuty::pass(DutyPass& pass) {
   look_at(*settings, restic::kClusterRepository);
 
   STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
+  if (is_changing_secret(target.keys)) pass.tasks.spawn(secret_change_.run(pass.tasks.token()));
   for (const Kind kind : {Kind::kCheck, Kind::kSave, Kind::kTrial}) start_waiting(target, kind, pass);
   pass.again_at(looks_.next());
   co_return endpoint::Outcome<>();
@@ -286,6 +300,7 @@ std::string BackupDuty::activity(const std::string& path) const {
   const auto worker = workers_.find(path);
   if (worker == workers_.end()) return {};
   if (worker->second.kind == Kind::kTrial) return "verifying";
+  if (worker->second.kind == Kind::kKeys) return "changing its key";
   return worker->second.kind == Kind::kSave ? "saving" : "checking";
 }
 

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/server/backups/repository_work.h"
+#include "agent/server/backups/secret_change.h"
 #include "agent/server/core/due_keys.h"
 
 namespace steppe::server {
@@ -12,7 +13,7 @@ namespace steppe::server {
 // These change no volume. All times are in the rows, so an election neither repeats nor skips a backup. Loop thread.
 class BackupDuty {
  public:
-  explicit BackupDuty(BackupContext& context) : context_(context), core_(context.core) {}
+  explicit BackupDuty(BackupContext& context);
 
   io::Task<void> run(std::stop_token stop);
   // Adds a row for the cluster and for each home that lacks one, and erases those that have neither data nor backups.
@@ -20,9 +21,10 @@ class BackupDuty {
   io::Task<endpoint::Outcome<>> update_rows_of(std::string_view space, std::string_view job_id);
   // Returns what is being done to the repository, for people, or "".
   std::string activity(const std::string& path) const;
+  const SecretChange& secret_change() const { return secret_change_; }
 
  private:
-  enum class Kind : uint8_t { kSave, kCheck, kTrial };
+  enum class Kind : uint8_t { kSave, kCheck, kTrial, kKeys };
   struct Worker {
     Kind kind = Kind::kSave;
     int64_t configured_at = 0;
@@ -42,9 +44,11 @@ class BackupDuty {
   void start_waiting(const BackupTarget& target, Kind kind, DutyPass& pass);
   bool has_room_for(Kind kind) const;
   io::Task<void> work(BackupTarget target, schema::BackupRepository repository, std::stop_token term);
+  void end_work(const std::string& path);
 
   BackupContext& context_;
   Core& core_;
+  SecretChange secret_change_;
   std::map<std::string, Worker> workers_;  // by the repository's path
   DueKeys looks_;  // likewise
   // Paths whose work was due at their last look, by their last attempt: the one that has waited longest is first.

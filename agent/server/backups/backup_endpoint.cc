@@ -8,6 +8,7 @@
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/backups/backup_setup.h"
 #include "agent/server/backups/restore_plan.h"
+#include "agent/server/backups/restore_preview.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/keyring/keyring.h"
@@ -57,13 +58,16 @@ Outcome<> check_not_paused(const state::Snapshot& snapshot) {
 // Returns the request with the job that it changes in `job_id`.
 Outcome<schema::BackupRestoreRequest> with_restored_job(schema::BackupRestoreRequest request) {
   const bool goes_elsewhere = request.beside() || !request.from_job().empty() || !request.from_namespace().empty();
+  if (!request.plan_job().empty() && (!request.job_id().empty() || !request.target_job().empty()))
+    return endpoint::bad_request("PlanJob needs /v1/backups/restore, without TargetJob and JobID");
   if (!request.job_id().empty() && (goes_elsewhere || !request.target_job().empty()))
     return endpoint::bad_request(
         "Beside, FromJob and FromNamespace need /v1/backups/restore, with TargetJob and no JobID");
   if (request.beside() && request.overwrite())
     return endpoint::bad_request("a restore with -beside overwrites nothing");
 
-  if (request.job_id().empty()) request.set_job_id(request.target_job());
+  if (request.job_id().empty())
+    request.set_job_id(request.plan_job().empty() ? request.target_job() : request.plan_job());
   return request;
 }
 
@@ -102,7 +106,7 @@ Outcome<DataDuty::Writes> begin_restores(const state::Snapshot& snapshot, const 
     auto stored = tables::kBackupRepositories.find_or_new(snapshot, row.path());
     const volumes::DataSet set = set_of(snapshot, row);
     if (stored.row.restore().status() == kRestoreRunning)
-      return endpoint::bad_request(row.restore().name() + " is being restored: wait, or end that with -cancel");
+      return endpoint::bad_request(row.restore().name() + " is being restored: wait, or cancel that");
     if (row.restore().beside().empty() && !set.allows(volumes::DataAction::kRestore))
       return endpoint::bad_request(std::format("{} cannot be restored now: {}", set.name, set.cause));
 
@@ -114,6 +118,10 @@ Outcome<DataDuty::Writes> begin_restores(const state::Snapshot& snapshot, const 
     writes.push_back(tables::kBackupRepositories.put(row.path(), stored.row, stored.index));
   }
   return writes;
+}
+
+endpoint::Failure backup_settings_conflict() {
+  return {409, Code::kExists, "The settings of backups have changed since they were read. Nothing was written."};
 }
 
 void warn_of_old_restics(const state::Snapshot& snapshot, schema::BackupSetupReply& reply) {
@@ -152,6 +160,7 @@ void BackupEndpoint::show(const Repositories& rows, Status& reply) const {
   for (const schema::BackupRepository& row : rows) {
     schema::BackupRepository& shown = *reply.add_repositories() = row;
     shown.set_activity(row.restore().status() == kRestoreRunning ? "restoring" : duty_.activity(row.path()));
+    shown.set_restore_failed(has_failed_restore(row, core_.loop.wall()));
     context_.describe_node_run(shown);
     describe_repository(snapshot, shown);
   }
@@ -163,6 +172,8 @@ void BackupEndpoint::show_all(const Call& call, Status& reply) const {
   Repositories rows;
   if (settings) {
     *reply.mutable_settings() = *settings;
+    reply.set_modify_index(tables::kBackupSettings.row_index(snapshot, kBackupSettingsRow));
+    duty_.secret_change().describe(reply);
     rows = tables::kBackupRepositories.list(snapshot);
   }
   std::erase_if(rows, [&](const schema::BackupRepository& row) {
@@ -174,8 +185,13 @@ void BackupEndpoint::show_all(const Call& call, Status& reply) const {
 BackupEndpoint::Done BackupEndpoint::add_backups(schema::BackupRepository& row, const Call& call) {
   STEPPE_CO_TRY(const BackupTarget target, context_.stored_target());
   STEPPE_CO_TRY(const auto turn, co_await listings_.take({.stop = call.deadline().stop}));
-  STEPPE_CO_TRY(const std::vector<schema::Backup> backups, co_await visible_backups(context_, target, row, call));
-  row.mutable_backups()->Add(backups.begin(), backups.end());
+  const Result<std::vector<schema::Backup>> backups = co_await visible_backups(context_, target, row, call);
+  // A 404 would be taken to be about the job.
+  if (!backups.ok() && backups.error().code() == Code::kNotFound)
+    co_return endpoint::bad_request("the target cannot be read: " + backups.error().message());
+  if (!backups.ok()) co_return backups.error();
+
+  row.mutable_backups()->Add(backups->begin(), backups->end());
   co_return Outcome<>();
 }
 
@@ -225,6 +241,9 @@ BackupEndpoint::Done BackupEndpoint::status_of_job(const schema::BackupReadReque
 BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& request, const Call& call,
                                            schema::BackupSetupReply& reply) {
   STEPPE_CO_TRY(const auto turn, co_await setups_.take(call.deadline()));
+  const uint64_t read_at = tables::kBackupSettings.row_index(core_.store.snapshot(), kBackupSettingsRow);
+  if (request.has_cas() && request.cas() != read_at) co_return backup_settings_conflict();
+
   Result<BackupSetup> examined = co_await examine_setup(context_, request, call.deadline().stop);
   if (request.has_plan()) {
     if (examined.ok()) reply.mutable_harms()->Add(examined->harms.begin(), examined->harms.end());
@@ -253,7 +272,7 @@ BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& req
                 core_.keyring->seal_item(tables::kBackupSettings, kBackupSettingsRow,
                                          target.settings.SerializeAsString(), target.keys.SerializeAsString()));
   ItemBatch batch;
-  batch.add(std::move(sealed));
+  batch.add(std::move(sealed)).if_index(read_at);  // A change of the secret may have gone on meanwhile.
 
   // Backups that were there may be another cluster's, which still runs or whose data is yet to be restored.
   if (is_new) batch.put(tables::kBackupWriter, kBackupSettingsRow, "");
@@ -266,11 +285,13 @@ BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& req
     row.set_requested_at(target.settings.configured_at());
     batch.put(tables::kBackupRepositories, row.path(), row);
   }
-  STEPPE_CO_TRY_VOID(co_await batch.commit(core_));
+  const Outcome<uint64_t> stored = co_await batch.commit(core_);
+  if (!stored.ok()) co_return stored.error().code() == Code::kExists ? backup_settings_conflict() : stored.error();
 
   core_.log.info("backups are set up", {{"target", target.settings.target()}});
   *reply.mutable_settings() = target.settings;
-  if (!request.declared()) reply.set_secret(target.keys.secret());
+  if (!request.declared())
+    reply.set_secret(target.keys.next_secret().empty() ? target.keys.secret() : target.keys.next_secret());
   warn_of_old_restics(core_.store.snapshot(), reply);
   // The duty adds the rows if this fails, and the secret must reach the caller.
   (void)co_await duty_.update_all_rows();
@@ -380,7 +401,18 @@ BackupEndpoint::Done BackupEndpoint::restore(const schema::BackupRestoreRequest&
                 co_await plan_restores(context_, target, asked, call,
                                        repositories_of_job(core_.store.snapshot(), call, asked.job_id())));
 
+  if (!asked.plan_job().empty()) {
+    STEPPE_CO_TRY_VOID(begin_restores(core_.store.snapshot(), rows));
+    preview_restores(core_.store.snapshot(), rows, core_.loop.wall(), reply);
+    co_return Outcome<>();
+  }
+
   const auto make = [&](const state::Snapshot& snapshot) -> Outcome<DataDuty::Writes> {
+    Status preview;
+    if (!asked.confirmed().empty()) preview_restores(snapshot, rows, core_.loop.wall(), preview);
+    if (preview.plan_id() != asked.confirmed())
+      return endpoint::Failure(409, Code::kExists, "The plan has changed since it was shown. Nothing was restored.");
+
     STEPPE_TRY(const BackupTarget present, context_.stored_target());
     if (!is_same_place(present.settings, target.settings))
       return endpoint::bad_request("the settings of backups have changed: try again");
@@ -396,11 +428,16 @@ BackupEndpoint::Done BackupEndpoint::restore(const schema::BackupRestoreRequest&
 
 BackupEndpoint::Done BackupEndpoint::cancel_restore(const Change& request, const Call& call, Status& reply) {
   Repositories rows = repositories_of_job(core_.store.snapshot(), call, request.job_id());
-  std::erase_if(rows, [](const auto& row) { return row.restore().status() != kRestoreRunning; });
+  std::erase_if(rows, [&](const schema::BackupRepository& row) {
+    return row.restore().status() != kRestoreRunning && !has_failed_restore(row, core_.loop.wall());
+  });
   if (rows.empty()) co_return endpoint::bad_request("the job is not being restored");
 
   const auto cancel = [&](const state::Snapshot&, schema::BackupRepository& row, BackupContext::Writes&) -> Result<> {
     schema::BackupRestore& restore = *row.mutable_restore();
+    restore.set_dismissed(true);
+    if (restore.status() == kRestoreFailed) return {};
+
     if (restore.status() != kRestoreRunning || !restore.failover_id().empty())
       return {Code::kInvalid, row.instance() + " has its files already, so it is too late to cancel"};
     restore.set_status(kRestoreFailed);

@@ -86,6 +86,13 @@ std::string words_for_skipping(const state::Snapshot& snapshot, const volumes::D
 
 }  // namespace
 
+WallTime restore_forgotten_at(const schema::BackupRestore& restore) { return WallTime{restore.ended_at()} + 7 * 24h; }
+
+bool has_failed_restore(const schema::BackupRepository& repository, WallTime now) {
+  const schema::BackupRestore& restore = repository.restore();
+  return restore.status() == kRestoreFailed && !restore.dismissed() && now < restore_forgotten_at(restore);
+}
+
 schema::BackupSettings first_backup_settings() {
   schema::BackupSettings settings;
   settings.set_verify_interval(Duration(24h).count());

@@ -45,6 +45,10 @@ std::vector<schema::BackupRepository> repositories_named(const state::Snapshot& 
                                                          std::string_view word);
 // Tells whether the row's running restore has handed its files to a failover, which has yet to end.
 bool awaits_failover(const state::Snapshot& snapshot, const schema::BackupRepository& repository);
+// Tells whether its last restore has failed lately, and the owner has not dismissed that.
+bool has_failed_restore(const schema::BackupRepository& repository, WallTime now);
+// Returns when a failure of that restore is no longer reported.
+WallTime restore_forgotten_at(const schema::BackupRestore& restore);
 // Returns the payload that has the repository's instance. Its backups may go to another repository.
 std::optional<volumes::BackupPayload> payload_of(const state::Snapshot& snapshot,
                                                  const schema::BackupRepository& repository);

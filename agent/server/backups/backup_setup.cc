@@ -7,6 +7,8 @@
 #include "agent/model/advice/command_line.h"
 #include "agent/server/backups/backup_rules.h"
 #include "agent/server/backups/retention.h"
+#include "agent/server/backups/secret_change.h"
+#include "agent/volumes/restic/keys.h"
 #include "agent/volumes/restic/repository.h"
 
 namespace steppe::server {
@@ -38,11 +40,16 @@ Result<BackupTarget> wanted_target(const schema::BackupSetupRequest& request, co
   keep_backup_settings(before.ok() ? before->settings : first_backup_settings(), target.settings);
   STEPPE_TRY_VOID(complete_backup_settings(target.settings));
   if (before.ok()) keep_s3_keys(*before, target);
+  target.keys.clear_next_secret();
+  target.keys.clear_former_secret();
 
   const bool brings_secret = !request.keys().secret().empty();
   if (brings_secret) {
     STEPPE_TRY(const Secret given, restic::parse_secret(request.keys().secret()));
-    target.keys.set_secret(given.reveal());
+    const bool is_of_change =
+        before.ok() && is_same_place(before->settings, target.settings) &&
+        (given.reveal() == before->keys.next_secret() || given.reveal() == before->keys.former_secret());
+    target.keys.set_secret(is_of_change ? before->keys.secret() : given.reveal());
   } else if (before.ok()) {
     target.keys.set_secret(before->keys.secret());
   } else if (before.error().code() == Code::kNotFound) {
@@ -65,16 +72,40 @@ io::Task<Result<TargetContent>> look_into_target(BackupContext& context, const R
   const auto listed = co_await context.list(target, restic::kClusterRepository, stop);
   if (!listed.ok()) {
     Error cause = listed.error();
-    if (cause.message().contains("wrong password")) cause = Error(cause.code(), "wrong password");
+    if (restic::is_wrong_password(cause)) cause = Error(cause.code(), "wrong password");
     co_return cause.wrap(
-        std::format("it has backups already. {} on a blank host brings their cluster back. Otherwise choose another "
-                    "target, or give their secret with -secret of `steppe backup setup`",
-                    rebuild_command(target.settings)));
+        "it has backups already. `steppe backup rebuild` on a blank host brings their cluster back. Otherwise choose "
+        "another target, or give their secret");
   }
 
   const bool is_present =
       before.ok() && is_same_place(before->settings, target.settings) && before->keys.secret() == target.keys.secret();
   co_return is_present ? TargetContent::kOwn : TargetContent::kForeign;
+}
+
+// Only the cluster's own backups need a change of their keys. An empty target begins with the newest secret.
+Result<> plan_secret_change(const state::Snapshot& snapshot, const schema::BackupKeys& asked,
+                            const Result<BackupTarget>& before, BackupSetup& setup) {
+  schema::BackupKeys& keys = setup.target.keys;
+  if (setup.content == TargetContent::kOwn) {
+    keys.set_next_secret(before->keys.next_secret());
+    keys.set_former_secret(before->keys.former_secret());
+  } else if (setup.content == TargetContent::kNone && asked.secret().empty() && before.ok() &&
+             !before->keys.next_secret().empty()) {
+    keys.set_secret(before->keys.next_secret());
+  }
+  if (asked.next_secret().empty()) return {};
+
+  STEPPE_TRY(const Secret next, restic::parse_secret(asked.next_secret()));
+  if (setup.content == TargetContent::kNone) keys.set_secret(next.reveal());
+  if (next.reveal() == (keys.next_secret().empty() ? keys.secret() : keys.next_secret())) return {};
+
+  if (setup.content == TargetContent::kForeign || backups_are_paused(snapshot))
+    return {Code::kInvalid,
+            "the secret can be changed only while this cluster writes to the target: resume backups first"};
+  if (is_changing_secret(keys)) return {Code::kInvalid, "the secret is being changed: wait until that has ended"};
+  keys.set_next_secret(next.reveal());
+  return {};
 }
 
 }  // namespace
@@ -108,6 +139,7 @@ io::Task<Result<BackupSetup>> examine_setup(BackupContext& context, schema::Back
   const Result<TargetContent> content = co_await look_into_target(context, before, setup.target, stop);
   if (!content.ok()) co_return Error(Code::kInvalid, content.error().message()).wrap(place);
   setup.content = *content;
+  STEPPE_CO_TRY_VOID(plan_secret_change(context.core.store.snapshot(), request.keys(), before, setup));
   STEPPE_CO_TRY(const bool on_server_disk, (co_await context.is_on_server_disk(setup.target, stop)).wrap(place));
   settings.set_on_server_disk(on_server_disk);
 

@@ -73,8 +73,8 @@ io::Task<Result<>> RepositoryAccess::check_is_new(SnapshotStore& store, std::str
 }
 
 io::Task<Result<>> RepositoryAccess::write(SnapshotStore& store, const Step& step, std::string file) {
-  const bool opens_repository = step.type() == "config" || step.type() == "keys";
-  if (rights_ == Rights::kRead || (rights_ == Rights::kAppend && opens_repository))
+  const bool opens_repository = step.type() == "config" || (step.type() == "keys" && rights_ != Rights::kAddKey);
+  if (rights_ == Rights::kRead || (rights_ != Rights::kOwn && opens_repository))
     co_return Error(Code::kDenied, std::format("this run may not write {}", step.type()));
   if (step.size() > restic::kMaxObjectBytes.count || step.offset() > step.size() ||
       step.data().size() > step.size() - step.offset())
@@ -96,7 +96,7 @@ io::Task<Result<>> RepositoryAccess::write(SnapshotStore& store, const Step& ste
 
   const std::string content = std::move(uploads_.extract(file).mapped());
   STEPPE_CO_TRY(const SnapshotStore::File verified, co_await verified_file(store, file, step.name(), content));
-  if (rights_ == Rights::kAppend && step.type() == "snapshots") {
+  if (rights_ != Rights::kOwn && step.type() == "snapshots") {
     if (!snapshot_id_.empty() && snapshot_id_ != step.name())
       co_return Error(Code::kDenied, "this run has written its snapshot already");
     snapshot_id_ = step.name();

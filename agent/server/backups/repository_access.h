@@ -15,6 +15,7 @@ namespace steppe::server {
 //   rights   reads  writes                                                 removes
 //   kRead    all    nothing                                                nothing
 //   kAppend  all    packs, indexes, locks, and one snapshot, which waits   its own locks
+//   kAddKey  all    the same, and keys                                     its own locks
 //   kOwn     all    all                                                    all
 //
 // An object's name must be the SHA-256 of its content, so no write can change what is stored. The snapshot of kAppend
@@ -22,7 +23,7 @@ namespace steppe::server {
 // Loop thread.
 class RepositoryAccess {
  public:
-  enum class Rights : uint8_t { kRead, kAppend, kOwn };
+  enum class Rights : uint8_t { kRead, kAppend, kAddKey, kOwn };
   using OpenStore = std::function<Result<std::unique_ptr<SnapshotStore>>(io::Deadline)>;
 
   RepositoryAccess(OpenStore open, std::string path, Rights rights)

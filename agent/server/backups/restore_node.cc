@@ -38,13 +38,14 @@ std::string why_only_if_named(const state::Snapshot& snapshot, const schema::Hom
   if (snapshot.job(home.namespace_(), home.job_id())) return "";
 
   const auto node = volumes::find_node(snapshot, node_id);
-  if (state::is_edge(*node)) return "it is an edge node, which only -node chooses";
+  if (state::is_edge(*node)) return "it is an edge node, which a restore takes only if it is named";
   for (const schema::HomeData& data : volumes::data_to_save(snapshot, home)) {
     for (const schema::Home& other : volumes::namesakes_on(snapshot, node_id, home, data)) {
       const auto has_files = [&](const auto& one) { return volumes::is_same_data(one, data) && one.held_files(); };
       if (std::ranges::any_of(volumes::copy_on(other, node_id)->data(), has_files))
-        return std::format("it has a {} {} of its own, which only -node and -overwrite replace", data.kind(),
-                           data.name());
+        return std::format(
+            "it has a {} {} of its own, which a restore replaces only if it names the node and may overwrite",
+            data.kind(), data.name());
     }
   }
 

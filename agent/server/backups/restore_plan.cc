@@ -86,6 +86,8 @@ struct PayloadRestore {
   volumes::RestoreSources chosen = {};
   schema::BackupRestore restore = {};
 
+  // The owner is shown what it replaces and leaves out, in place of giving flags.
+  bool is_previewed() const { return !request.plan_job().empty() || !request.confirmed().empty(); }
   bool is_from_elsewhere() const { return from_space != call.space() || from_job != request.job_id(); }
   std::string origin_of(const schema::Home& home) const {
     const bool is_renamed = is_from_elsewhere() && !home.job_id().empty();
@@ -179,6 +181,9 @@ PayloadRestore::Done PayloadRestore::choose_homes_and_node() {
                   co_await choose_restore_node(context, payload.homes, request.node_id(), call.deadline().stop));
   }
 
+  // A node that the owner names may have files of its own.
+  restore.set_overwrite(request.overwrite() || (is_previewed() && !request.beside() && !request.node_id().empty()));
+
   const auto has_no_data = [&](const schema::Home& home) {
     return !request.beside() &&
            (volumes::lacks_its_data(snapshot, home) || home.copies(0).node_id() != restore.node_id());
@@ -193,8 +198,11 @@ PayloadRestore::Done PayloadRestore::choose_homes_and_node() {
 
     homes.push_back(home);
     if (!is_named(home)) STEPPE_CO_TRY_VOID(check_copy_is_not_newer(snapshot, home, backup, context.core.loop.wall()));
-    if (!request.overwrite() && !request.beside())
-      STEPPE_CO_TRY_VOID(check_nothing_is_replaced(snapshot, home, backup));
+    if (restore.overwrite() || request.beside()) continue;
+
+    const Result<> harmless = check_nothing_is_replaced(snapshot, home, backup);
+    if (!harmless.ok() && !is_previewed()) co_return harmless.error();
+    restore.set_overwrite(!harmless.ok());
   }
   co_return endpoint::Outcome<>();
 }
@@ -249,8 +257,9 @@ PayloadRestore::Done PayloadRestore::choose_volumes() {
 
 Result<> PayloadRestore::check_complete() {
   const bool has_whole = offers.front().backup().partial() && !last_whole.empty();
-  const std::string other =
+  std::string other =
       has_whole ? std::format("Take the last whole one with -backup {:.8}", last_whole) : "Name another with -backup";
+  if (is_previewed()) other = "Choose another backup";
   if (chosen.sources.empty()) return {Code::kInvalid, "the backup has none of its volumes. " + other};
   if (offers.front().backup().dump() || takes_one_volume()) return {};
 
@@ -266,7 +275,8 @@ Result<> PayloadRestore::check_complete() {
       gaps.push_back(name);
   }
 
-  if (gaps.empty() || request.partial()) return {};
+  if (is_previewed() && restore.left_out().empty()) restore.mutable_left_out()->Assign(gaps.begin(), gaps.end());
+  if (gaps.empty() || request.partial() || is_previewed()) return {};
   return {Code::kInvalid,
           std::format("the backup lacks {}. {}, or add -partial to restore the rest", join(gaps, "; "), other)};
 }
@@ -318,7 +328,7 @@ schema::BackupRepository PayloadRestore::planned_row() {
       return copy != nullptr && std::ranges::contains(copy->data(), data.name(), &schema::HomeData::name);
     });
     if (request.beside()) restore.add_beside(data.name());
-    if (request.overwrite() && !is_own && !first.backup().dump())
+    if (restore.overwrite() && !is_own && !first.backup().dump())
       restore.add_foreign_data(data.kind() + " " + data.name());
   }
 
@@ -327,7 +337,6 @@ schema::BackupRepository PayloadRestore::planned_row() {
   restore.set_name(homes.size() == 1 && payload.homes.size() > 1 ? row.instance() : payload.name);
   restore.set_id(Uuid::random(context.core.rng).text());
   restore.set_status(kRestoreRunning);
-  restore.set_overwrite(request.overwrite());
   restore.set_started_at(context.core.loop.wall().unix_ns);
   *row.mutable_restore() = restore;
   return row;
@@ -423,10 +432,20 @@ bool can_do_without(const state::Snapshot& snapshot, const std::vector<volumes::
 
 }  // namespace
 
+bool has_live_data(const state::Snapshot& snapshot, const schema::Home& home) {
+  if (home.copies().empty()) return !volumes::lacks_its_data(snapshot, home);
+
+  const std::vector<schema::HomeData> data = volumes::data_to_save(snapshot, home);
+  const auto is_deleted = [&](const schema::HomeData& one) {
+    return volumes::was_deleted(snapshot, home.namespace_(), home.copies(0), one);
+  };
+  if (!data.empty() && std::ranges::all_of(data, is_deleted)) return false;
+  return !volumes::lacks_its_data(snapshot, home) || volumes::loss_of(snapshot, home) == volumes::Loss::kStartedEmpty;
+}
+
 Result<> check_nothing_is_replaced(const state::Snapshot& snapshot, const schema::Home& home,
                                    const schema::Backup& backup) {
-  const bool started_empty = !home.copies().empty() && volumes::loss_of(snapshot, home) == volumes::Loss::kStartedEmpty;
-  if (!volumes::lacks_its_data(snapshot, home) || started_empty || backup.dump()) {
+  if (has_live_data(snapshot, home) || backup.dump()) {
     return {Code::kExists, std::format("it has data on node {}: add -overwrite to replace that by the backup",
                                        home.copies().empty() ? "" : home.copies(0).node_name())};
   }

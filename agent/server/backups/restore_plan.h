@@ -6,6 +6,9 @@
 // Decides what `backup restore` does, before anything changes.
 namespace steppe::server {
 
+// Tells whether a node that is up has files of the instance, which a restore would replace.
+bool has_live_data(const state::Snapshot& snapshot, const schema::Home& home);
+
 // kExists if a restore of the backup would replace what the instance has written, or a standby copy that is newer than the
 // backup. Pure.
 Result<> check_nothing_is_replaced(const state::Snapshot& snapshot, const schema::Home& home,

@@ -8,8 +8,10 @@
 #include "agent/scheduler/home_rule.h"
 #include "agent/server/core/query.h"
 #include "agent/server/homes/drain_warnings.h"
+#include "agent/server/homes/held_data.h"
 #include "agent/server/homes/home_changes.h"
 #include "agent/server/homes/homes.h"
+#include "agent/server/nodes/node_harms.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/home_users.h"
 #include "agent/volumes/node_data.h"
@@ -100,10 +102,14 @@ Homes::Done Homes::list_of_node(const schema::HomeListRequest& request, const Ca
     reply.clear_homes();
     reply.clear_data_warnings();
     reply.clear_downtime_warnings();
-    for (const schema::Home& home : volumes::homes_on(snapshot, id.text())) {
-      if (may_read(home.namespace_())) show_home(snapshot, home, reply);
-    }
+    std::vector<schema::Home> homes = volumes::homes_on(snapshot, id.text());
+    std::erase_if(homes, [&](const schema::Home& home) { return !may_read(home.namespace_()); });
+    for (const schema::Home& home : homes) show_home(snapshot, home, reply);
     add_drain_warnings(snapshot, *node, may_read, reply);
+    set_held_data(snapshot, homes, id.text(), reply);
+
+    const schema::Harms harms = harms_of_removal(snapshot, NodeId(id), &call.identity());
+    reply.mutable_removal_harms()->Assign(harms.begin(), harms.end());
 
     keys = {state::WatchKey::item(tables::kHomes, "")};
     return snapshot.item_index(tables::kHomes);

@@ -78,7 +78,7 @@ schema::Harms harms_of_removal(const state::Snapshot& snapshot, const NodeId& id
     }
     harms.push_back(schema::make_harm(
         schema::HarmKind::kDeleteData, one.subject(),
-        std::format("{} has its {} on {}. Without that node, {}. First move the data by `node drain -move-data`, or "
+        std::format("{} has its {} on {}. Without that node, {}. First drain the node with its data, or "
                     "fail over or restore the job if the node is dead.",
                     one.name, one.rule.data, node->name(), one.fate())));
   }
@@ -89,10 +89,9 @@ schema::Harms harms_of_removal(const state::Snapshot& snapshot, const NodeId& id
     }
     harms.push_back(schema::make_harm(
         schema::HarmKind::kDeleteData, std::format("{}/{}", home.namespace_(), home.name()),
-        std::format(
-            "The {} has its files on {}. First move it by `node drain -move-data`, or fail it over or restore it "
-            "if the node is dead.",
-            volumes::owner_of(home), node->name())));
+        std::format("The {} has its files on {}. First drain the node with its data, or fail it over or restore it "
+                    "if the node is dead.",
+                    volumes::owner_of(home), node->name())));
   }
   if (has_unreadable) {
     harms.push_back(

@@ -145,6 +145,21 @@ class DirectoryStore final : public SnapshotStore {
     });
   }
 
+  io::Task<Result<std::vector<std::string>>> directories_in(std::string path) override {
+    return in_directory<std::vector<std::string>>([path](const Beneath& directory) -> Result<std::vector<std::string>> {
+      std::vector<std::string> names;
+      const auto entries = directory.list(path);
+      if (!entries.ok() && entries.error().code() == Code::kNotFound) return names;
+      if (!entries.ok()) return entries.error();
+
+      for (const kernel::DirectoryEntry& entry : *entries) {
+        STEPPE_TRY(const kernel::FileInfo about, directory.stat(path + "/" + entry.name));
+        if (about.type == kernel::FileType::kDirectory) names.push_back(entry.name);
+      }
+      return names;
+    });
+  }
+
   io::Task<Result<bool>> is_on_server_disk() override {
     return in_directory<bool>(
         [path = path_, server_dir = server_dir_](const Beneath&) { return share_a_disk(path, server_dir); });

@@ -104,6 +104,21 @@ class S3Store final : public SnapshotStore {
     return files_with(directory + "/");
   }
 
+  io::Task<Result<std::vector<std::string>>> directories_in(std::string directory) override {
+    std::vector<std::string> names;
+    const auto take = [&](std::string_view xml) {
+      for (size_t at = xml.find("<CommonPrefixes>"); at != std::string_view::npos; at = xml.find("<CommonPrefixes>")) {
+        xml.remove_prefix(at + 1);
+        for (std::string_view path : texts_behind(xml.substr(0, xml.find("</CommonPrefixes>")), "<Prefix>")) {
+          if (path.ends_with('/')) path.remove_suffix(1);
+          names.emplace_back(path.substr(path.rfind('/') + 1));
+        }
+      }
+    };
+    STEPPE_CO_TRY_VOID(co_await each_page("delimiter=%2F&", directory + "/", take));
+    co_return names;
+  }
+
   io::Task<Result<std::optional<Range>>> read(std::string name, uint64_t offset, uint64_t length) override {
     http::Request request = signed_request({}, path_of(name));
     request.headers.emplace_back("Range", std::format("bytes={}-{}", offset, offset + length - 1));
@@ -135,24 +150,32 @@ class S3Store final : public SnapshotStore {
   // A page may have any number of names, even none.
   io::Task<Result<std::vector<File>>> files_with(std::string prefix) {
     std::vector<File> files;
-    for (std::string next;;) {
-      const std::string target =
-          std::format("{}?{}list-type=2&prefix={}", place_.bucket, next, http::percent_encode(place_.prefix + prefix));
-      STEPPE_CO_TRY(const std::string xml, s3_body(co_await peer_.call(signed_request({}, target), deadline_)));
+    const auto take = [&](std::string_view xml) {
       const auto keys = texts_behind(xml, "<Key>"), sizes = texts_behind(xml, "<Size>");
       for (size_t i = 0; i < keys.size(); ++i) {
         const uint64_t size = i < sizes.size() ? parse_uint(sizes[i]).value_or(0) : 0;
         files.push_back({std::string(keys[i].substr(keys[i].rfind('/') + 1)), size});
       }
+    };
+    STEPPE_CO_TRY_VOID(co_await each_page("", std::move(prefix), take));
+    co_return files;
+  }
+
+  // A signature needs the parameters in the order of their names.
+  io::Task<Result<>> each_page(std::string delimiter, std::string prefix, std::function<void(std::string_view)> take) {
+    for (std::string next;;) {
+      const std::string target = std::format("{}?{}{}list-type=2&prefix={}", place_.bucket, next, delimiter,
+                                             http::percent_encode(place_.prefix + prefix));
+      STEPPE_CO_TRY(const std::string xml, s3_body(co_await peer_.call(signed_request({}, target), deadline_)));
+      take(xml);
 
       const auto token = texts_behind(xml, "<NextContinuationToken>");
-      if (token.empty() || !xml.contains("<IsTruncated>true")) break;
+      if (token.empty() || !xml.contains("<IsTruncated>true")) co_return Result<>();
 
       const std::string parameter = std::format("continuation-token={}&", http::percent_encode(token[0]));
       if (std::exchange(next, parameter) == parameter)
         co_return Error(Code::kUnavailable, "the S3 server repeats a page of its list");
     }
-    co_return files;
   }
 
   std::string path_of(const std::string& name) const {

@@ -44,6 +44,10 @@ class MemoryStore final : public SnapshotStore {
     co_return Error(Code::kUnsupported, "saving has no directories");
   }
 
+  io::Task<Result<std::vector<std::string>>> directories_in(std::string) override {
+    co_return Error(Code::kUnsupported, "saving has no directories");
+  }
+
   std::map<std::string, std::string> files;
   std::string damage;
   bool is_like_s3 = false;

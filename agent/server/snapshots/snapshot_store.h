@@ -40,6 +40,8 @@ class SnapshotStore {
   virtual io::Task<Result<std::optional<Range>>> read(std::string name, uint64_t offset, uint64_t length) = 0;
   // Returns the files in a directory and in its subdirectories, by their last names and with their sizes.
   virtual io::Task<Result<std::vector<File>>> files_below(std::string directory) = 0;
+  // Returns the last names of the directories in one, and none if that is missing.
+  virtual io::Task<Result<std::vector<std::string>>> directories_in(std::string directory) = 0;
 
   // Tells whether its files would be lost with the disk that has this server's state.
   virtual io::Task<Result<bool>> is_on_server_disk() { co_return false; }

@@ -9,6 +9,7 @@
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/node_endpoint.h"
 #include "agent/server/standby/failover.h"
+#include "agent/server/standby/failover_preview.h"
 #include "agent/server/volumes/data_pieces.h"
 #include "agent/state/floor/node_floor.h"
 #include "agent/state/tables/tables.h"
@@ -221,7 +222,7 @@ Standbys::Done Standbys::fail_over(const schema::StandbyChangeRequest& request, 
                                    schema::StandbyReply& reply) {
   const auto make = [&](const state::Snapshot& snapshot) -> Outcome<DataDuty::Writes> {
     STEPPE_TRY(const std::vector<volumes::DataSet> chosen, choose_for_failover(snapshot, call.space(), request));
-    reply.clear_standbys();
+    reply.Clear();
 
     DataDuty::Writes all;
     for (const volumes::DataSet& set : chosen) {
@@ -229,11 +230,14 @@ Standbys::Done Standbys::fail_over(const schema::StandbyChangeRequest& request, 
       STEPPE_TRY(const schema::Failover failover, plan_failover(snapshot, set, request));
       STEPPE_TRY(auto writes, begin_failover(snapshot, set.instance, failover, core_.rng, core_.loop.wall()));
       std::ranges::move(writes, std::back_inserter(all));
+      preview_failover(snapshot, set, failover, core_.loop.wall(), reply);
 
       // The row's fault may be a few seconds old, and the command tells by it whether the home is sound.
       schema::Standby& shown = *reply.add_standbys() = shown_standby(snapshot, set, core_.loop.wall());
       if (!set.allows(volumes::DataAction::kCopy)) shown.set_fault(volumes::standby_fault::kSourceUnfit);
     }
+    if (!request.confirmed().empty() && request.confirmed() != reply.plan_id())
+      return endpoint::Failure(409, Code::kExists, "The plan has changed since it was shown. Nothing was started.");
     return request.dry_run() ? DataDuty::Writes() : all;
   };
   STEPPE_CO_TRY_VOID(co_await core_.data.begin(make, call.deadline()));

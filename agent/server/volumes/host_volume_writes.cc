@@ -115,8 +115,7 @@ std::string unfit_for_volume(const state::NodeView& view, const schema::HostVolu
   if (!named && volume.node_pool().empty() && state::is_edge(view))
     return "is an edge node, which only node_id or node_pool chooses";
   const schema::Node node = view.decode();
-  if (volumes::find_own_offer(node, volume.namespace_(), volume.name()) != nullptr)
-    return "has a volume of this name (-id changes it)";
+  if (volumes::find_own_offer(node, volume.namespace_(), volume.name()) != nullptr) return "has a volume of this name";
   const std::string plugin = std::format("plugins.host_volume.{}.version", volume.plugin_id());
   if (!volume.plugin_id().empty() && !node.attributes().contains(plugin)) return "lacks plugin " + volume.plugin_id();
   for (const schema::Constraint& one : volume.constraints()) {
@@ -186,8 +185,8 @@ Outcome<std::vector<std::string>> nodes_for_volume(const Snapshot& snapshot, con
     const std::string id = view.id().text();
     const bool named = !volume.node_id().empty();
     if (named && id != volume.node_id()) return true;
-    const std::string why = namesakes.contains(id) ? "has a volume of this name (-id changes it)"
-                                                   : unfit_for_volume(view, volume, named, checker);
+    const std::string why =
+        namesakes.contains(id) ? "has a volume of this name" : unfit_for_volume(view, volume, named, checker);
     if (!why.empty()) {
       ++refusals[why];
       return true;
@@ -319,7 +318,7 @@ io::Task<Outcome<>> VolumeEndpoint::delete_host(const Remove& request, const Cal
       co_await context_.call_node(endpoint::Method::kClientHostVolumeDelete, order, unused, call.deadline().stop);
   if (!deleted.ok() && deleted.error().code() == Code::kExists) co_return bad_request(deleted.error().message());
   if (!deleted.ok() && !request.force()) {
-    co_return endpoint::rpc_error(std::format("node {}: {}. With -force the volume is forgotten, and its data stays",
+    co_return endpoint::rpc_error(std::format("node {}: {}. A forced deletion forgets the volume, and its data stays",
                                               node_for_people(core_.store.snapshot(), volume.node_id()),
                                               deleted.error().message()));
   }

@@ -53,7 +53,7 @@ refused "and the variables" 'namespace.steppe backup access_key_id=' cluster app
 put_secrets
 
 must steppe var patch -namespace steppe backup "secret=steppe-backup-$(printf %064d 1)"
-refused "another cluster's backups stop the plan" 'steppe backup rebuild .* s3://backups/first.*wrong password' cluster plan first
+refused "another cluster's backups stop the plan" 's3://backups/first.*steppe backup rebuild.*wrong password' cluster plan first
 must steppe var patch -namespace steppe backup secret=@secret
 expect_text "with their secret it lists the harm" 'take-over-target:s3://backups/first' cluster plan first
 refused "which stops apply" 'take-over-target' cluster apply first

@@ -46,7 +46,7 @@ expect_text "it resumes" 'Resumed: 1.* MiB' import declared data.tar
 expect "and gives the same files" same_files declared
 expect_text "an import says how to make a missing volume" 'no volume absent: .steppe volume create' import absent data.tar
 expect_text "an export says how to find one" 'no volume absent: .steppe volume status' steppe volume export -node c2 absent absent.tar
-expect_text "files are not replaced unasked" 'not empty: -replace' import declared data.tar
+expect_text "files are not replaced unasked" '^Hint: -replace replaces' import declared data.tar
 expect_text "a cut archive is refused" 'Truncated tar archive' import -replace declared cut.tar
 printf damage | dd of=again.tar bs=1M seek=5 conv=notrunc status=none
 expect_text "so is a damaged one" 'again.tar is damaged' import -replace declared again.tar

@@ -91,7 +91,7 @@ expect_text "a restore says that it pauses them" 'Backups are paused.*backup res
 expect_text "a restored cluster is paused" 'backups are paused' steppe backup run
 until_text "which is a condition" 'No backups are made' steppe health
 must steppe backup disable
-expect_text "a used target needs its secret" 'backup rebuild.*give their secret with -secret[^{]*wrong password' steppe backup setup "$restic_target"
+expect_text "a used target needs its secret" 'backup rebuild.*give their secret[^{]*wrong password' steppe backup setup "$restic_target"
 expect_text "with which, and with consent, it starts paused" 'They are paused' steppe backup setup -yes -secret secret "$restic_target"
 for command in "backup setup" "backup status" "cluster checklist" health; do
   # shellcheck disable=SC2086 # its words

@@ -79,7 +79,7 @@ until_text "after a restore, the servers learn of the newest copy" "$latest" sta
 
 on c2 sh -c "mkdir -p $volume; echo other >$volume/rows"
 before=$(live db ID)
-expect_text "a failover overwrites no files unasked" 'has files in named volume pg already: -replace.*home is unchanged' \
+expect_text "a failover overwrites no files unasked" 'has files in named volume pg already, and may not replace.*home is unchanged' \
   not steppe job home failover -yes db
 expect_text "and has not stopped the job" "^$before$" live db ID
 until_text "health says so" 'failover-failed: .*has files in named volume pg' conditions_of db

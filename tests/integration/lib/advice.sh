@@ -23,9 +23,10 @@ pressed() {
     api "$(jq -r '.Path[4:]' <<<"$call")" --fail-with-body -X "$(jq -r .Method <<<"$call")" -d "$(jq -r .Body <<<"$call")"
 }
 
-# ends_when pasted|pressed KIND SUBJECT COMMAND [PLACEHOLDER VALUE]
+# ends_when pasted|pressed KIND SUBJECT COMMAND [PLACEHOLDER VALUE]: with $by_button, each step that has one is pressed.
 ends_when() {
   await step "${@:2}"
+  if [ -n "${by_button:-}" ] && step "${@:2}" | jq -e .Command.Call >/dev/null; then set -- pressed "${@:2}"; fi
   expect "$2: $4 is $1" "$@"
   until_text "and the condition ends" '^false$' condition "$2" "$3"
 }

@@ -31,6 +31,13 @@ set_up_backups() {
 plain_restic() {
   RESTIC_PASSWORD=$(steppe backup password -secret secret "$1") restic --no-cache -r "$restic_target/$1" "${@:2}"
 }
+# wrap_restic LINES: hosts that are added later run these lines of sh before each restic.
+wrap_restic() {
+  mkdir wrapped
+  cp /usr/local/bin/restic wrapped/real-restic
+  printf '#!/bin/sh\n%s\nexec /usr/local/bin/real-restic "$@"\n' "$1" | install /dev/stdin wrapped/restic
+  mount --bind wrapped /usr/local/bin
+}
 # backup_row JOB JQ-FILTER
 backup_row() { query "job/$1/backups" ".Repositories[0] | $2"; }
 is_idle() { [ "$(query operator/backup 'all(.Repositories[]; .Activity == "" and .CheckedAt > "1")')" = true ]; }

@@ -1,0 +1,3 @@
+#!/usr/bin/env bash
+# (long) advice.sh with the web UI's calls in place of the commands.
+exec env by_button=yes "$(dirname "$0")/advice.sh"
