@@ -15,29 +15,30 @@ await page.locator("input[type=password]").fill(rootToken);
 await press("Sign in");
 
 await press("Set up");
-await page.getByLabel("Target").fill("s3://");
+await page.getByLabel(/^Target/).fill("s3://");
 await see("S3 endpoint");
 await press("Cancel");
 
 await confirm("Set up", { Target: target });
 await see(/^steppe-backup-[0-9a-f]{64}$/);
-await see(/^6 h$/);
+await see(/^6h$/);
 await until("the instance has a backup", async () => (await repository())?.Latest, 120);
 
 await follow(instance);
 await press("Restore");
 const dialog = page.getByRole("dialog");
-await button("Restore", dialog).click();
-await see("it has data on node");
-await dialog.getByLabel("Replace the data").check();
 await dialog.getByLabel("Node").selectOption({ index: 1 });
-const [request] = await Promise.all([page.waitForRequest("**/restore?*"), button("Restore", dialog).click()]);
+await see("takes the place of the data");
+const [request] = await Promise.all([
+  page.waitForRequest((one) => one.postData()?.includes("Confirmed")),
+  button("Restore", dialog).click(),
+]);
 assert.equal(request.postDataJSON().NodeID, (await call("GET", "/v1/nodes"))[0].ID);
 await until("it is restored", async () => (await repository()).Restore?.Status === "complete", 120);
 
 await confirm("Change", { "Keep monthly": "36" });
 await see("8 last, 7 daily, 4 weekly, 36 monthly");
-await see(/^6 h$/);
+await see(/^6h$/);
 
 await confirm("Pause");
 await see("this cluster only reads the target");

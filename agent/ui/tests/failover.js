@@ -5,13 +5,15 @@ const [job, node] = process.argv.slice(2);
 const browser = await launch();
 const { page } = await openPage(browser, { ignoreHTTPSErrors: true });
 page.setDefaultTimeout(120_000);
-const { button, confirm, press } = person(page);
+const { button, press, see } = person(page);
 
 await page.goto(`${agent}/ui/health`);
 await page.locator("input[type=password]").fill(rootToken);
 await press("Sign in");
 
-await confirm("Fail over");
+await press("Fail over");
+await see("The failover loses");
+await button("Fail over", page.getByRole("dialog")).click();
 const runsElsewhere = (alloc) => alloc.ClientStatus === "running" && alloc.NodeName !== node;
 await until(
   "the job runs again",
@@ -20,6 +22,8 @@ await until(
 );
 await button("Fail over").waitFor({ state: "detached" });
 
-await confirm("Remove");
+await press("Remove");
+await see("Those writes exist only here");
+await button("Remove", page.getByRole("dialog")).click();
 await page.waitForURL("**/clients");
 await browser.close();

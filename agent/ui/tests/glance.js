@@ -34,7 +34,7 @@ await team.follow("Jobs");
 await row(team, /shop.*1\/1/);
 
 const admin = await signIn(rootToken, "");
-const item = admin.page.locator(".checklist li", { hasText: "steppe address add IP" });
+const item = admin.page.locator(".checklist li", { hasText: "Declare the address" });
 await item.waitFor();
 await check(admin, "checklist");
 await admin.button("Dismiss", item).click();

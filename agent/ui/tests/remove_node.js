@@ -15,8 +15,5 @@ await see(process.argv[3]);
 assert.deepEqual(await accessibilityFindings(page), []);
 await page.screenshot({ path: "/src/build/screenshots/remove-node.png" });
 await button("Remove", page.getByRole("dialog")).click();
-await see("This does harm");
-assert.deepEqual(await accessibilityFindings(page), []);
-await press("Do it anyway");
 await see("The node was removed.");
 await browser.close();

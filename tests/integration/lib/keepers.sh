@@ -30,6 +30,12 @@ rows_of() { in_task "$1" 'cat /data/rows' | xargs; }
 # is_at_rest JOB: its node has looked at its volumes since its tasks ended.
 is_at_rest() { [ "$(query "job/$1/homes" 'any(.Homes[].Copies[0].Data[]; .InUse)')" = false ]; }
 
+# in_browser SCRIPT ARGUMENT...: a script of agent/ui/tests, which prints its own checks.
+# shellcheck disable=SC2154 # lib/agent.sh sets bin
+in_browser() {
+  STEPPE_BIN=$bin STEPPE_ADDR=$NOMAD_ADDR NODE_EXTRA_CA_CERTS=$NOMAD_CACERT node "/src/agent/ui/tests/$1" "${@:2}" || bad "in the browser: $*"
+}
+
 close_node() { must steppe node eligibility -disable "$(node_id "$1")"; }
 open_node() { must steppe node eligibility -enable "$(node_id "$1")"; }
 # replaced JOB ALLOC: another allocation runs.

@@ -68,10 +68,11 @@ close_node s1
 keeper wiki "$(named_volume pages)"
 await runs_on wiki c1
 join_hosts s2
-must on c2 mknod /var/lib/steppe/containers/volumes/default/pages/null c 1 3
+namesake=/var/lib/steppe/containers/volumes/default/pages
+must on s2 sh -c "mkdir -p $namesake; echo other >$namesake/file"
 must steppe node drain -enable -yes -detach -move-data c1
 await condition volume-move-failed 'volume pages'
-must on c2 rm /var/lib/steppe/containers/volumes/default/pages/null
+must on s2 rm -r $namesake
 ends_when pasted volume-move-failed 'volume pages' 'node drain -enable -move-data'
 
 must on s2 sh -c "fallocate -l $(($(on s2 df --output=avail /srv | tail -n 1) - 50000))K /srv/filler"
@@ -94,7 +95,7 @@ power_off c2
 join_hosts s3
 await condition node-down 'node c1'
 expect "the UI says what a dead node holds, and removes it" \
-  env STEPPE_ADDR="$NOMAD_ADDR" node /src/agent/ui/tests/remove_node.js "$now" 'named volume posts of blog.g[0]'
+  env STEPPE_ADDR="$NOMAD_ADDR" node /src/agent/ui/tests/remove_node.js "$now" 'blog.g[0] has its named volume posts'
 until_text "and the condition ends" '^false$' condition node-down 'node c1'
 
 until_text "three servers vote" '^3$' query operator/raft/configuration '.Servers | map(select(.Voter)) | length'
@@ -103,7 +104,7 @@ power_off s3
 await step node-down "node Ann's rig" 'cluster member remove'
 ends_when pasted quorum-at-risk cluster 'cluster member remove'
 until_text "so does that of its node" '^false$' condition node-down "node Ann's rig"
-ends_when pasted two-servers cluster 'cluster member demote' NAME s2
+ends_when pasted two-servers cluster 'cluster member demote s2'
 
 expect_text "the lost members are gone" '^s1,s2$' members
 expect_text "and the stopped job is not" '^dead$' query job/paused .Status

@@ -2,6 +2,7 @@
 # The pages that act on a secure cluster: Content, a condition's next step and Backups.
 . "$(dirname "$0")/../lib/restic.sh"
 . /src/tests/integration/lib/content.sh
+expect "no text names a flag, and all advice is typed" node /src/agent/ui/tests/dead_ends.js
 mkdir target
 form_cluster s1
 

@@ -13,6 +13,15 @@ export interface AdviceCall {
   Capabilities: string[];
   RemovesNode: string;
   Question?: string;
+  /** The body that asks for the servers' plan. */
+  Plan?: string;
+  Fields?: { Name: string; Label: string; Lines: boolean }[];
+}
+
+/** A step with neither a call nor a link needs a shell. */
+export interface AdviceCommand {
+  Call: AdviceCall | null;
+  Link?: { Label: string; Page: string };
 }
 
 export interface Condition {
@@ -27,7 +36,7 @@ export interface Condition {
   Cause: string;
   NextStep: string;
   /** A stored condition may have only `NextStep`. */
-  Advice?: { Text: string; Command: { Call: AdviceCall | null } | null }[];
+  Advice?: { Text: string; Command: AdviceCommand | null }[];
   Count: number;
   AllocID: string;
   Task: string;

@@ -74,9 +74,19 @@ async function latestSource(job: Job): Promise<string | undefined> {
   }
 }
 
+interface Circumstances {
+  nodes: number;
+  replace: boolean;
+  /** The job whose settings the user has edited. */
+  read?: Job;
+}
+
 /** As `steppe ingress enable`: a job file that its owner has changed is dropped only with `replace`. */
-export async function enableIngress(entered: Settings, { nodes, replace }: { nodes: number; replace: boolean }) {
+export async function enableIngress(entered: Settings, { nodes, replace, read }: Circumstances) {
   const job = await find<Job>(jobPath(INGRESS));
+  if (job?.JobModifyIndex !== read?.JobModifyIndex)
+    throw new Error("The ingress has changed since it was read. Nothing was written.");
+
   const before: Settings = job?.Meta ?? {};
   const changes = Object.entries(entered)
     .map(([name, value = ""]) => [name, value.trim()] as const)

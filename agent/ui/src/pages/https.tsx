@@ -20,10 +20,21 @@ function fieldsFor(job: Job | undefined, nodes: string[]): Field[] {
       options: [...new Set([job?.Meta?.node ?? "", "", ...nodes])],
       hint: "Optional. It is preferred for the first start; after that the ingress stays with its certificates.",
     },
+    {
+      name: "floating_address",
+      label: "Floating address",
+      hint: "Optional. With a declared one, the ingress moves by itself.",
+    },
     { name: "more", label: "Use another certificate authority or image", type: "checkbox" },
     { name: "acme_directory", label: "ACME directory", hint: "A URL. Leave it empty for Let's Encrypt.", when },
     { name: "acme_ca", label: "Root certificate of that URL", type: "lines", hint: "PEM, if it is private.", when },
     { name: "image", label: "Image of Caddy", hint: "Leave it empty for the default.", when },
+    {
+      name: "rotate_root",
+      label: "Replace a root certificate that Caddy has made",
+      type: "checkbox",
+      when: () => !!job && !job.Meta?.rotate_root,
+    },
     { name: "replace", label: "Drop changes that were made to the job file", type: "checkbox", when: () => !!job },
   ];
   return fields.map((field) => ({ ...field, value: job?.Meta?.[field.name] }));
@@ -46,7 +57,9 @@ function Configure({ label }: { label: string }) {
       ask="Settings of the ingress"
       text={job.data && !job.data.Stop && "A change interrupts all names for a few seconds."}
       fields={fieldsFor(job.data, nodes?.sort() ?? [])}
-      run={(values) => enableIngress(values, { nodes: nodes?.length ?? 0, replace: values.replace === "on" })}
+      run={(values) =>
+        enableIngress(values, { nodes: nodes?.length ?? 0, replace: values.replace === "on", read: job.data })
+      }
     />
   );
 }

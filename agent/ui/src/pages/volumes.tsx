@@ -5,7 +5,8 @@ import { find } from "../api/socket";
 import { bytes } from "../format";
 import { Action, type Field, type Values } from "../parts/action";
 import { Card, Empty, Loaded, Page, Status } from "../parts/basics";
-import { DeleteVolume, NodeVolumes } from "../parts/node_volumes";
+import { DeleteVolume } from "../parts/data/volume_actions";
+import { NodeVolumes } from "../parts/node_volumes";
 import { Table } from "../parts/table";
 import { allocationLink } from "../router";
 

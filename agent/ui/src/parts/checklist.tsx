@@ -1,9 +1,11 @@
 // What the cluster still lacks to be safe, as `steppe cluster checklist` has it.
+import type { AdviceCommand } from "../api/conditions";
 import { api, put } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
 import { Action } from "./action";
 import { Card } from "./basics";
+import { Step } from "./next_steps";
 
 interface Item {
   Name: string;
@@ -11,13 +13,9 @@ interface Item {
   State: string;
   Detail: string;
   Command: string;
+  Step?: AdviceCommand;
 }
 
-const PAGES: Record<string, string> = {
-  servers: "clients/add",
-  backups: "backups",
-  notification: "health/notifications",
-};
 const dismiss = ({ Name }: Item, Dismissed: boolean) => put(api`/v1/operator/checklist/${Name}`, { Dismissed });
 
 export function Checklist() {
@@ -43,10 +41,15 @@ export function Checklist() {
         {missing.map((item) => (
           <li key={item.Name}>
             <span>
-              <strong>{PAGES[item.Name] ? <a href={PAGES[item.Name]}>{item.Title}</a> : item.Title}</strong>:{" "}
-              <span class="dim">{item.Detail}</span>
-              <br />
-              <code>{item.Command}</code>
+              <strong>{item.Title}</strong>: <span class="dim">{item.Detail}</span>
+              <span class="advice paragraph">
+                <Step
+                  command={item.Step ?? { Call: null }}
+                  text={item.Command}
+                  subject={item.Title}
+                  cause={item.Detail}
+                />
+              </span>
             </span>
             <Action label="Dismiss" allowed={allowed} run={() => dismiss(item, true)} />
           </li>

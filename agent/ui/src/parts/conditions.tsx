@@ -4,7 +4,7 @@ import { groupBy, plural } from "../format";
 import { toneOf } from "../model/status";
 import { allocationLink, jobLink, nodeLink } from "../router";
 import { Ago, Notice, Status, Text } from "./basics";
-import { NextSteps } from "./next_steps";
+import { Step } from "./next_steps";
 
 const SHOWN_OF_ONE_KIND = 3;
 const OF_THE_INGRESS = ["certificate-missing", "certificate-expiring", "name-misdirected"];
@@ -14,9 +14,18 @@ const Sentence = ({ text }: { text: string }) => (
   <>{text.split(/`([^`]*)`/).map((part, i) => (i % 2 ? <code>{part}</code> : part))}</>
 );
 
-export function Advice({ of }: { of: Condition }) {
+/** Without `acts`, as for a prediction, a button is only named. */
+export function Advice({ of, acts }: { of: Condition; acts?: boolean }) {
   if (!of.Advice?.length) return <Sentence text={of.NextStep} />;
-  return <>{of.Advice.map((part) => (part.Command ? <code>{part.Text}</code> : <Sentence text={part.Text} />))}</>;
+
+  const parts = of.Advice.map(({ Text, Command }) => {
+    if (!Command) return <Sentence text={Text} />;
+    if (Command.Call && !acts) return `“${Command.Call.Label}”`;
+    return (
+      <Step key={Text} command={Command} text={Text} subject={of.Subject} namespace={of.Namespace} cause={of.Cause} />
+    );
+  });
+  return <>{parts}</>;
 }
 
 export function subjectLink({ JobID, Namespace, NodeID, Kind }: Condition): string {
@@ -54,8 +63,8 @@ function ConditionNotice({ condition, named }: { condition: Condition; named?: b
           <Sentence text={Cause} />
         </strong>
         {output && <Text label={`Output for ${Subject}: ${Cause}`}>{output.trimEnd()}</Text>}
-        <span>
-          <Advice of={condition} />
+        <span class="advice">
+          <Advice of={condition} acts />
         </span>
         <span class="row">
           <small>
@@ -65,7 +74,6 @@ function ConditionNotice({ condition, named }: { condition: Condition; named?: b
           {AllocID && <a href={allocationLink(AllocID)}>See the allocation</a>}
           {Task && <a href={allocationLink(AllocID) + api`/logs?task=${Task}`}>Read its output</a>}
           {OF_THE_INGRESS.includes(condition.Kind) && <a href="https">See the ingress and its address</a>}
-          <NextSteps condition={condition} />
         </span>
       </div>
     </Notice>

@@ -33,8 +33,8 @@ export function MissingRights({ job, planned, onGranted }: Props) {
   }, [path, draft, job.Version]);
   if (!needed || needed.Policies.length + needed.Intentions.length + (needed.Wide?.length ?? 0) === 0) return null;
 
-  const grant = async () => {
-    if (needed.Policies.length > 0) await put(jobPath(job, "/grants"), { Job: draft });
+  const grant = async (Wide: boolean) => {
+    if (needed.Policies.length > 0 || Wide) await put(jobPath(job, "/grants"), { Job: draft, Wide });
     for (const intention of needed.Intentions) await put("/v1/connect/intentions", intention);
     setNeeded(undefined);
     await onGranted?.();
@@ -49,7 +49,7 @@ export function MissingRights({ job, planned, onGranted }: Props) {
       title="Missing rights"
       actions={
         needed.Policies.length + needed.Intentions.length > 0 && (
-          <Action label="Grant" allowed={allowed} run={grant} done="The rights were granted" />
+          <Action label="Grant" allowed={allowed} run={() => grant(false)} done="The rights were granted" />
         )
       }
     >
@@ -70,10 +70,19 @@ export function MissingRights({ job, planned, onGranted }: Props) {
         <p key={clause}>Not with your token: {clause}</p>
       ))}
       {needed.Wide?.map((clause) => (
-        <p key={clause}>
-          Not granted here: {clause}. An administrator can use <code>steppe job grant -wide</code>.
-        </p>
+        <p key={clause}>Beyond the job's namespace: {clause}.</p>
       ))}
+      {!!needed.Wide?.length && (
+        <Action
+          label="Grant beyond the namespace"
+          kind="danger"
+          allowed={rights.has("management")}
+          ask="Let the job read what belongs to others?"
+          text={<span class="lines">{needed.Wide.join("\n")}</span>}
+          run={() => grant(true)}
+          done="The rights were granted"
+        />
+      )}
     </Card>
   );
 }

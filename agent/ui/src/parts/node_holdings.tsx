@@ -1,47 +1,75 @@
 // What the cluster gives up when a node is drained or removed.
-import { api } from "../api/http";
+import { useRef } from "preact/hooks";
+import { useHoldings } from "../api/holdings";
+import { api, type Harm, put, withQuery } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
+import { go } from "../router";
+import { Action } from "./action";
+import { Sentences } from "./data/planned_action";
 
-interface Home {
-  Namespace: string;
-  JobID: string;
-  Name: string;
-  Copies: { NodeID: string; Status: string; Data: { Kind: string; Name: string }[] | null }[];
-}
-
-function dataOn(id: string, home: Home): string[] {
-  const copy = home.Copies.find((one) => one.NodeID === id && one.Status === "home");
-  const owner = `${home.JobID && ` of ${home.Name}`} in ${home.Namespace}`;
-  return copy?.Data?.map((data) => `${data.Kind} ${data.Name}`.trim() + owner) ?? [];
-}
-
-export function NodeHoldings({ id }: { id: string }) {
+/** `shown` gets the harms that the user sees. */
+function NodeHoldings({ id, shown }: { id: string; shown: { current: Harm[] | undefined } }) {
   const seesAll = useRights().has("management");
-  const homes = useLive<{ Homes: Home[] }>(api`/v1/node/${id}/homes`, { poll: 5000 });
+  const { data, error } = useHoldings(id);
   const node = useLive<{ HostVolumes: Record<string, unknown> | null }>(api`/v1/node/${id}`).data;
-  if (homes.error && homes.error.status !== 404) return <>Its data cannot be listed: {homes.error.message}</>;
-  if (!homes.data && !homes.error) return <>Looking for its data…</>;
+  shown.current = data || error ? (data?.RemovalHarms ?? []) : undefined;
+  if (error && error.status !== 404) return <>Its data cannot be listed: {error.message}</>;
+  if (!data && !error) return <>Looking for its data…</>;
 
-  const held = homes.data?.Homes.flatMap((home) => dataOn(id, home)) ?? [];
+  const held = data?.Held ?? [];
+  const textsOf = (...roles: string[]) => held.filter((one) => roles.includes(one.Role)).map((one) => one.Text);
   const volumes = Object.keys(node?.HostVolumes ?? {});
-  const lines = held.length
-    ? [
-        "It holds this data:",
-        ...held.map((one) => `• ${one}`),
-        "The data stays on its disk. A job that waits for its data stays down until you start it on its standby copy, restore it or accept the loss, as Health offers. Any other starts elsewhere without it.",
-      ]
-    : ["No job has its data on this node."];
-  if (volumes.length > 0) lines.push(`Its host volumes: ${volumes.join(", ")}.`);
-  if (!seesAll) lines.push("Jobs that your token may not read are left out.");
-  return <span class="lines">{lines.join("\n")}</span>;
+  const notes = [
+    ...textsOf("current", "old"),
+    held.length > 0 ? "The files stay on its disk, out of the cluster's reach." : "No job has its data on this node.",
+    ...(volumes.length > 0 ? [`Its host volumes: ${volumes.join(", ")}.`] : []),
+    ...(seesAll ? [] : ["Jobs that your token may not read are left out."]),
+  ];
+  return (
+    <>
+      <Sentences of={[...(data?.RemovalHarms ?? []).map((harm) => harm.Text), ...textsOf("diverged")]} tone="bad" />
+      <Sentences of={notes} />
+    </>
+  );
+}
+
+interface Removal {
+  id: string;
+  name: string;
+  allowed: boolean;
+  method: string;
+  path: string;
+}
+
+/** Agrees to the harms that its dialog shows. The servers ask again about any other. */
+export function RemoveNode({ id, name, allowed, method, path }: Removal) {
+  const shown = useRef<Harm[] | undefined>(undefined);
+  const run = async () => {
+    if (!shown.current) throw new Error("Wait until its data is listed.");
+    await put(
+      shown.current.reduce((named, harm) => withQuery(named, api`accept=${harm.ID}`), path),
+      undefined,
+      method,
+    );
+    go("clients");
+  };
+  return (
+    <Action
+      label="Remove"
+      kind="danger"
+      allowed={allowed}
+      ask={`Remove ${name} for good?`}
+      text={<NodeHoldings id={id} shown={shown} />}
+      run={run}
+      done="The node was removed."
+    />
+  );
 }
 
 /** The warnings of `steppe node drain`. */
 export function DrainWarnings({ id, name }: { id: string; name: string }) {
-  const homes = useLive<{ DataWarnings?: string[]; DowntimeWarnings?: string[] }>(api`/v1/node/${id}/homes`, {
-    poll: 5000,
-  });
+  const homes = useHoldings(id);
   const warnings = [...(homes.data?.DataWarnings ?? []), ...(homes.data?.DowntimeWarnings ?? [])];
   let lines = warnings.length ? [`On ${name}:`, ...warnings.map((one) => `• ${one}`)] : [];
   if (homes.error && homes.error.status !== 404)

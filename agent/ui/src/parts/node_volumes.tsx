@@ -1,26 +1,24 @@
 // The volumes on nodes' own disks, each once: configured, created through the API, or named by a container.
-import { api, put, remove } from "../api/http";
+import { type HeldData, type Holdings, useHoldings } from "../api/holdings";
+import { api } from "../api/http";
 import { useNodes } from "../api/lists";
 import { useLive } from "../api/live";
 import { MOST_NODES_ASKED, useFromNodes } from "../api/node_reads";
 import { useRights } from "../api/session";
 import type { Node } from "../api/types";
 import { bytes, matches, shortId } from "../format";
-import { allocationLink, nodeLink, useParameter } from "../router";
-import { Action, type Field, type Values } from "./action";
+import { allocationLink, jobLink, nodeLink, useParameter } from "../router";
 import { Card, Empty, Loaded, Search, Status } from "./basics";
+import {
+  CreateVolume,
+  DeleteVolume,
+  type DynamicVolume,
+  ForgetVolume,
+  ResizeVolume,
+  type Stake,
+} from "./data/volume_actions";
 import { type Column, Table } from "./table";
-import { ExportVolume, MoveVolume } from "./volume_transfer";
-
-interface Dynamic {
-  ID: string;
-  Name: string;
-  Namespace: string;
-  NodeID: string;
-  PluginID: string;
-  CapacityBytes: number;
-  State: string;
-}
+import { ExportVolume, ImportVolume, MoveVolume, type Volume } from "./volume_transfer";
 
 interface Usage {
   Name: string;
@@ -39,25 +37,37 @@ interface Row {
   nodeId: string;
   nodeName: string;
   readOnly?: boolean;
-  dynamic?: Dynamic;
+  /** Undefined if it was removed, or the token may not read nodes. */
+  node?: Node;
+  isOrphan: boolean;
+  dynamic?: DynamicVolume;
   usage?: Usage;
 }
 
-function merge(nodes: Node[], dynamic: Dynamic[], usages: Map<string, { Volumes: Usage[] } | null>): Row[] {
-  const names = new Map(nodes.map((node) => [node.ID, node.Name]));
+const IDLE_USER = { current: "not running", diverged: "may have newer data", old: "old copy" };
+
+/** Without `nodes`, it is not known which were removed. */
+function merge(
+  nodes: Node[] | undefined,
+  dynamic: DynamicVolume[],
+  usages: Map<string, { Volumes: Usage[] } | null>,
+): Row[] {
+  const byId = new Map(nodes?.map((node) => [node.ID, node]));
   const rows = new Map<string, Row>();
   const add = (nodeId: string, name: string, facts: Partial<Row>) => {
     const key = `${nodeId}/${facts.usage?.Namespace ?? ""}/${name}`;
-    rows.set(key, { key, name, nodeId, nodeName: names.get(nodeId) ?? shortId(nodeId), ...rows.get(key), ...facts });
+    const node = byId.get(nodeId);
+    const place = { nodeId, node, nodeName: node?.Name ?? shortId(nodeId), isOrphan: !!nodes && !node };
+    rows.set(key, { key, name, ...place, ...rows.get(key), ...facts });
   };
 
-  for (const node of nodes)
+  for (const node of byId.values())
     for (const [name, { ReadOnly }] of Object.entries(node.HostVolumes ?? {}))
       add(node.ID, name, { readOnly: ReadOnly });
   // A node offers a second namespace's volume of a name as NAMESPACE/NAME.
   for (const volume of dynamic) {
     const own = `${volume.Namespace}/${volume.Name}`;
-    const first = nodes.find((node) => node.ID === volume.NodeID)?.HostVolumes?.[volume.Name];
+    const first = byId.get(volume.NodeID)?.HostVolumes?.[volume.Name];
     const isNamesake =
       rows.has(`${volume.NodeID}//${own}`) || (first?.Namespace ?? volume.Namespace) !== volume.Namespace;
     add(volume.NodeID, isNamesake ? own : volume.Name, { dynamic: volume, name: volume.Name });
@@ -86,47 +96,62 @@ function sizeOf({ usage, dynamic }: Row) {
   return `${usage.Partial ? "over " : ""}${bytes(usage.UsedBytes)}${dynamic?.CapacityBytes ? ` of ${bytes(dynamic.CapacityBytes)}` : ""}`;
 }
 
-function usersOf({ usage }: Row) {
-  const users = Object.entries(usage?.Users ?? {});
-  if (users.length === 0) return <span class="dim">–</span>;
-  return users.map(([id, name]) => (
-    <div key={id}>
-      <a href={allocationLink(id)}>{name}</a>
-    </div>
-  ));
+function volumeOf({ name, nodeId, nodeName, dynamic, usage }: Row): Volume {
+  const kind = usage?.Namespace ? "named volume" : "host volume";
+  return { name, kind, nodeId, nodeName, space: dynamic?.Namespace ?? (usage?.Namespace || "default") };
 }
 
-/** The name must be typed, because the data is gone for good. */
-export function DeleteVolume({ name, path, allowed }: { name: string; path: string; allowed: boolean }) {
-  const run = async ({ typed }: Values) => {
-    if (typed !== name) throw new Error(`Type ${name} to delete it.`);
-    await remove(path);
-  };
+/** A configured volume is in no namespace. */
+function useHeld(row: Row): { held: HeldData[]; stake?: Stake } {
+  const { name, kind, space } = volumeOf(row);
+  const isOfAll = !row.dynamic && kind === "host volume";
+  const pick = ({ Held = [] }: Holdings) =>
+    Held.filter((one) => one.Kind === kind && one.Name === name && (isOfAll || one.Namespace === space));
+
+  const { data } = useHoldings(row.node ? row.nodeId : null);
+  const held = data ? pick(data) : [];
+  return { held, stake: row.node && { nodeId: row.nodeId, shown: held.map((one) => one.Text), pick } };
+}
+
+function Users({ row }: { row: Row }) {
+  const { held } = useHeld(row);
+  const allocs = Object.entries(row.usage?.Users ?? {});
+  const jobs = held.flatMap((one) => one.Jobs.map((id) => ({ id, ...one })));
+  const idle = jobs.filter(({ id }) => !allocs.some(([, name]) => name.startsWith(`${id}.`)));
+  if (allocs.length + idle.length === 0) return <span class="dim">–</span>;
+
   return (
-    <Action
-      label="Delete"
-      kind="danger"
-      allowed={allowed}
-      ask={`Delete volume ${name}?`}
-      text="Its data cannot be recovered."
-      fields={[{ name: "typed", label: "Name of the volume", required: true }]}
-      run={run}
-      done="The volume was deleted."
-    />
+    <div class="whole">
+      {allocs.map(([id, name]) => (
+        <div key={id}>
+          <a href={allocationLink(id)}>{name}</a>
+        </div>
+      ))}
+      {idle.map(({ id, Namespace, Role }) => (
+        <div key={id}>
+          <a href={jobLink(id, Namespace)}>{id}</a> <small>{IDLE_USER[Role]}</small>
+        </div>
+      ))}
+    </div>
   );
 }
 
-function Removal({ row: { name, nodeId, dynamic, usage } }: { row: Row }) {
+function Removal({ row: { name, nodeId, node, isOrphan, dynamic, usage }, stake }: { row: Row; stake?: Stake }) {
   const space = dynamic?.Namespace ?? usage?.Namespace;
   const rights = useRights(space || "default");
   if (!space) return null;
 
+  if (dynamic && (isOrphan || node?.Status === "down"))
+    return (
+      <ForgetVolume volume={dynamic} why={isOrphan ? "Its node was removed." : "Its node is down."} stake={stake} />
+    );
   if (dynamic)
     return (
       <DeleteVolume
         name={name}
         path={api`/v1/volume/host/${dynamic.ID}?namespace=${space}`}
         allowed={rights.has("host-volume-delete")}
+        stake={stake}
       />
     );
   return (
@@ -134,46 +159,36 @@ function Removal({ row: { name, nodeId, dynamic, usage } }: { row: Row }) {
       name={name}
       path={api`/v1/client/containers/volume/${name}?namespace=${space}&node_id=${nodeId}`}
       allowed={rights.has("host-volume-delete") || (rights.has("node:write") && rights.has("submit-job"))}
+      stake={stake}
     />
   );
 }
 
 function Actions({ row }: { row: Row }) {
-  const { name, nodeId, dynamic, usage } = row;
-  const named = !!usage?.Namespace;
-  const volume = { name, nodeId, space: dynamic?.Namespace ?? (usage?.Namespace || "default") };
+  const { dynamic, readOnly, isOrphan, node } = row;
+  const volume = volumeOf(row);
+  const { held, stake } = useHeld(row);
+  const isMoved = dynamic?.State === "moved";
+  const stale =
+    held.find((one) => one.Role !== "current")?.Text ?? (isMoved ? "The volume has moved to another node." : undefined);
+  const isReachable = !isOrphan && node?.Status !== "down";
   return (
     <div class="row">
-      {!named && <ExportVolume volume={volume} />}
-      {(named || dynamic) && <MoveVolume volume={volume} id={dynamic?.ID} />}
-      <Removal row={row} />
+      {isReachable && <ExportVolume volume={volume} stale={stale} />}
+      {isReachable && !readOnly && !isMoved && <ImportVolume volume={volume} stake={held[0]?.Text} />}
+      {!isOrphan && (volume.kind === "named volume" || dynamic) && <MoveVolume volume={volume} id={dynamic?.ID} />}
+      {isReachable && !isMoved && !!dynamic?.CapacityBytes && <ResizeVolume volume={dynamic} />}
+      <Removal row={row} stake={stake} />
     </div>
   );
 }
 
-function Creation({ nodes }: { nodes: Node[] }) {
-  const places = new Map(
-    nodes.filter((node) => node.Status === "ready").map((node) => [`${node.Name} (${shortId(node.ID)})`, node.ID]),
-  );
-  const fields: Field[] = [
-    { name: "name", label: "Name", required: true, hint: "A job names it as the source of a volume block" },
-    { name: "namespace", label: "Namespace", required: true, value: "default" },
-    { name: "node", label: "Node", options: ["Any node", ...[...places.keys()].sort()] },
-  ];
-  const run = ({ name, namespace = "", node = "" }: Values) =>
-    put(api`/v1/volume/host/create?namespace=${namespace}`, {
-      Volume: { Name: name, Namespace: namespace, NodeID: places.get(node), PluginID: "mkdir" },
-    });
-
+function Place({ row }: { row: Row }) {
+  if (row.isOrphan) return <span class="dim whole">removed node {row.nodeName}</span>;
   return (
-    <Action
-      label="Create"
-      kind="primary"
-      allowed={useRights().anywhere("host-volume-create")}
-      ask="Create a host volume"
-      fields={fields}
-      run={run}
-    />
+    <a class="whole" href={nodeLink(row.nodeId)}>
+      {row.nodeName}
+    </a>
   );
 }
 
@@ -181,23 +196,23 @@ const COLUMNS: Column<Row>[] = [
   {
     name: "Name",
     cell: (v) => (
-      <span class="name" title={v.usage?.Path}>
+      <span class="name whole" title={v.usage?.Path}>
         {v.name}
       </span>
     ),
     sort: (v) => v.name,
   },
-  { name: "Node", cell: (v) => <a href={nodeLink(v.nodeId)}>{v.nodeName}</a>, sort: (v) => v.nodeName },
+  { name: "Node", cell: (v) => <Place row={v} />, sort: (v) => v.nodeName },
   { name: "Kind", cell: kindOf, sort: kindOf, wide: true },
   { name: "Size", cell: sizeOf, sort: (v) => v.usage?.UsedBytes ?? -1 },
-  { name: "Used by", cell: usersOf, wide: true },
+  { name: "Used by", cell: (v) => <Users row={v} /> },
   { name: "Actions", cell: (v) => <Actions row={v} /> },
 ];
 
 export function NodeVolumes() {
   const live = useNodes();
   const nodes = live.data ?? [];
-  const dynamic = useLive<Dynamic[]>(
+  const dynamic = useLive<DynamicVolume[]>(
     useRights().anywhere("host-volume-read") ? "/v1/volumes?type=host&namespace=*" : null,
   );
   const [search] = useParameter("search");
@@ -205,10 +220,10 @@ export function NodeVolumes() {
   const many = nodes.length > MOST_NODES_ASKED;
   const asked = nodes.filter((node) => !many || matches(search, node.Name, ...Object.keys(node.HostVolumes ?? {})));
   const usages = useFromNodes<{ Volumes: Usage[] }>("/v1/client/volumes/usage", asked, 10_000);
-  const rows = merge(nodes, dynamic.data ?? [], usages).filter((row) => matches(search, row.name, row.nodeName));
+  const rows = merge(live.data, dynamic.data ?? [], usages).filter((row) => matches(search, row.name, row.nodeName));
 
   return (
-    <Card title="On nodes" actions={<Creation nodes={nodes} />}>
+    <Card title="On nodes" actions={<CreateVolume nodes={nodes} />}>
       <div class="row tools">
         <Search label="Search volumes and nodes" />
       </div>
