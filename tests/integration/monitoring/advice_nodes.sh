@@ -74,6 +74,7 @@ must steppe node drain -enable -yes -detach -move-data c1
 await condition volume-move-failed 'volume pages'
 must on s2 rm -r $namesake
 ends_when pasted volume-move-failed 'volume pages' 'node drain -enable -move-data'
+until_text "and so does the drain" '^false$' query nodes 'any(.Drain)'
 
 must on s2 sh -c "fallocate -l $(($(on s2 df --output=avail /srv | tail -n 1) - 50000))K /srv/filler"
 await step node-full 'node s2' 'container image prune'
