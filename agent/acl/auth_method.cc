@@ -93,6 +93,10 @@ Result<Duration> read_duration(std::string_view json) {
 
 std::string duration_json(Duration duration) { return '"' + format_duration(duration) + '"'; }
 
+std::string invalid_name(std::string_view name) {
+  return std::format("invalid name '{}': a name has up to 128 letters, digits and dashes", name);
+}
+
 bool is_plain_name(std::string_view name) {
   constexpr size_t kLongestName = 128;
   return !name.empty() && name.size() <= kLongestName && std::ranges::all_of(name, [](char c) {
@@ -102,7 +106,7 @@ bool is_plain_name(std::string_view name) {
 
 std::vector<std::string> check_auth_method(schema::ACLAuthMethod& method, Duration shortest, Duration longest) {
   std::vector<std::string> faults;
-  if (!is_plain_name(method.name())) faults.push_back(std::format("invalid name '{}'", method.name()));
+  if (!is_plain_name(method.name())) faults.push_back(invalid_name(method.name()));
   if (method.token_locality() != "local" && method.token_locality() != "global")
     faults.push_back(std::format("invalid token locality '{}'", method.token_locality()));
   if (method.type() != "JWT" && method.type() != "OIDC")

@@ -18,6 +18,8 @@ std::string duration_json(Duration duration);
 
 // Letters, digits and hyphens, up to 128: policies, roles and auth methods.
 bool is_plain_name(std::string_view name);
+// Says what is wrong with a name that is not plain.
+std::string invalid_name(std::string_view name);
 
 // Fills in the defaults, and gives what is wrong with it. Its tokens may last from `shortest` to `longest`.
 std::vector<std::string> check_auth_method(schema::ACLAuthMethod& method, Duration shortest, Duration longest);

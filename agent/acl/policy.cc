@@ -7,7 +7,6 @@
 #include <span>
 
 #include "agent/endpoint/identity.h"
-#include "agent/model/quoted.h"
 #include "agent/schema/codec.h"
 #include "agent/schema/value.pb.h"
 #include "init/base/text.h"
@@ -185,40 +184,30 @@ std::string json_name(std::string_view key) {
   return name;
 }
 
-// A block as Nomad's refusals show it: a value in Go's syntax.
-std::string shown_block(const BlockForm& form, const Item& block) {
-  std::string policy;
-  std::vector<std::string> capabilities;
-  bool variables = false;
-  for (const Item& item : block.items) {
-    const std::string key = lower(item.key);
-    if (key == "policy" && item.kind == Item::Kind::kText) policy = item.texts[0];
-    if (key == "capabilities") std::ranges::transform(item.texts, std::back_inserter(capabilities), model::go_quoted);
-    variables = variables || key == "variables";
-  }
-  std::vector<std::string> fields;
-  if (form.area != Area::kCluster) fields.push_back("Name:" + model::go_quoted(block.key));
-  fields.push_back("Policy:" + model::go_quoted(policy));
-  if (!form.words.empty())
-    fields.push_back("Capabilities:[]string" + (capabilities.empty() ? "(nil)" : "{" + join(capabilities, ", ") + "}"));
-  if (form.area == Area::kNamespace)
-    fields.push_back(std::format("Variables:(*acl.VariablesPolicy)({})", variables ? "..." : "nil"));
-  return std::format("&acl.{}Policy{{{}}}", json_name(form.key), join(fields, ", "));
+// Returns " for 'shop'", or nothing for a block without a label.
+std::string for_label(const BlockForm& form, const Item& block) {
+  return form.area == Area::kCluster ? "" : std::format(" for '{}'", block.key);
 }
 
 Error invalid_policy(const BlockForm& form, const Item& block, const std::string& word) {
-  if (form.area == Area::kNodePool)
-    return faulty(std::format("Invalid node pool policy '{}' for '{}'", word, block.key));
-  return faulty(std::format("Invalid {} policy: {}", spoken(form), shown_block(form, block)));
+  const char* further = form.area == Area::kNamespace ? R"(, "scale")" : form.key == "plugin" ? R"(, "list")" : "";
+  return faulty(std::format(R"(Invalid {} policy '{}'{}: policy is "read", "write"{} or "deny")", spoken(form), word,
+                            for_label(form, block), further));
 }
 
 Error invalid_capability(const BlockForm& form, const Item& block, const std::string& space, const std::string& word) {
-  if (form.area == Area::kVariable)
-    return faulty(std::format("Invalid variable capability '{}' in namespace {}", word, space));
-  std::string why = std::format("Invalid {} capability '{}'", spoken(form), word);
-  if (form.area == Area::kNodePool) why += std::format(" for '{}'", block.key);
-  else if (form.area != Area::kCluster) why += ": " + shown_block(form, block);
-  return faulty(std::move(why));
+  std::vector<std::string> known;
+  if (form.area == Area::kNamespace) {
+    known = {"list-jobs", "read-job", "submit-job", "read-logs"};
+  } else {
+    for (const Word& one : form.words) known.emplace_back(one.text);
+  }
+  known.emplace_back("deny");
+
+  const std::string place = form.area == Area::kVariable ? " in namespace " + space : for_label(form, block);
+  return faulty(std::format("Invalid {} capability '{}'{}: capabilities {} {}",
+                            form.area == Area::kVariable ? "variable" : spoken(form), word, place,
+                            form.area == Area::kNamespace ? "include" : "are", join(known, ", ")));
 }
 
 Result<Rights> rights_of_policy(const BlockForm& form, const Item& block, const std::string& word) {
@@ -256,8 +245,8 @@ Result<> check_label(const BlockForm& form, const Item& block, const std::string
            c == '*';
   });
   if (plain && !label.empty() && label.size() <= kLongestLabel) return {};
-  if (form.area == Area::kNodePool) return faulty(std::format("Invalid node pool name '{}'", label));
-  return faulty(std::format("Invalid {} name: {}", spoken(form), shown_block(form, block)));
+  return faulty(
+      std::format(R"(Invalid {} name '{}': it has up to 128 letters, digits, "-", "_" and "*")", spoken(form), label));
 }
 
 struct Parsed {

@@ -215,7 +215,7 @@ TEST(Rollout, RefusesBadImagesBeforeAnyNodeIsLeased) {
   }
   EXPECT_TRUE(rollout::stored_images(rack.snapshot()).empty());
   const std::pair<ImageOptions, const char*> unfit[] = {
-      {{.version = "0.9"}, "needs -downgrade"},
+      {{.version = "0.9"}, "no downgrade was allowed"},
       {{.version = "1.0"}, "with a new version"},
       {{.version = "3", .security_version = 0}, "takes nothing below 1"},
       {{.version = "4", .arm64 = true}, "is for arm64"}};

@@ -74,7 +74,7 @@ Result<schema::Image> describe_file(const std::string& path) {
   FileBytes bytes(file, info.size.count);
   STEPPE_TRY(const verify::PeImage program, verify::read_pe(bytes).wrap("it is cut short, or no image (NAME.efi)"));
   if (program.certificates == 0) {
-    return Error(Code::kDenied, "the image is not signed: build it with `steppe-image build -sign KEY`");
+    return Error(Code::kDenied, "the image is not signed, and machines take only signed ones");
   }
   const char* arch = program.machine == kArm64Machine ? "arm64" : "x86-64";
   STEPPE_TRY(const verify::Fit fit, verify::describe_image(bytes, {.arch = arch}));
@@ -141,7 +141,7 @@ std::string refusal_of(const schema::Image& image, const schema::MachineReport& 
     return std::format("it runs another image of version {}: build this one with a new version", machine.version());
   }
   if (std::is_lt(order) && downgrade == upgrade::Downgrade::kRefuse) {
-    return std::format("it runs {}, which is newer: going back needs -downgrade", machine.version());
+    return std::format("it runs {}, which is newer, and no downgrade was allowed", machine.version());
   }
   if (std::string loss = lost_extensions(image, machine, use); !loss.empty()) return loss;
 

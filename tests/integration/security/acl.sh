@@ -51,7 +51,7 @@ HCL
 expect_text "a policy" 'Successfully wrote "deploy" ACL policy!' steppe acl policy apply deploy deploy.hcl
 refused "an unknown key is refused" "Did you mean 'capabilities'" \
   steppe acl policy apply slip - <<<'namespace "a" { policy = "write" capabilites = ["deny"] }'
-expect_text "a slip in one comes with what may stand there" '^Hint: policy is "read", "write", "scale"' steppe acl policy apply slip - <<<'namespace "a" { policy = "wirte" }'
+expect_text "a slip in one comes with what may stand there" ': policy is "read", "write", "scale"' steppe acl policy apply slip - <<<'namespace "a" { policy = "wirte" }'
 expect_text "a role" 'Policies *= deploy' steppe acl role create -name dev -policy deploy
 expect_text "is listed" 'dev .*deploy' steppe acl role list
 expect_text "a token that has it" '^[0-9a-f-]{36} +dev$' steppe acl token create -name ci -role-name dev -ttl 1h
