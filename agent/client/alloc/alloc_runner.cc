@@ -26,6 +26,11 @@ TaskEvent disk_event(const schema::Allocation& alloc, std::string message) {
   return exceeded;
 }
 
+// A device of a fleet would otherwise stay failing after a slow start.
+bool may_recover(const ClientContext& context, const schema::Allocation& alloc) {
+  return alloc.update_order().judged_alone() || context.lets_unhealthy_recover();
+}
+
 }  // namespace
 
 AllocRunner::AllocRunner(ClientContext& context, const HookFactories& hooks, std::unique_ptr<schema::Allocation> alloc,
@@ -359,7 +364,7 @@ std::optional<MonoTime> AllocRunner::download_advanced_at() const {
   return last;
 }
 
-bool AllocRunner::has_final_verdict() const { return healthy_ && (*healthy_ || !context_.lets_unhealthy_recover()); }
+bool AllocRunner::has_final_verdict() const { return healthy_ && (*healthy_ || !may_recover(context_, *alloc_)); }
 
 void AllocRunner::step_health() {
   if (!health_ || has_final_verdict() || context_.machine_ends) return;
@@ -390,7 +395,7 @@ void AllocRunner::step_health() {
     return;
   }
 
-  if (const auto policy = !*verdict && context_.lets_unhealthy_recover() ? health_policy(*alloc_) : std::nullopt) {
+  if (const auto policy = !*verdict && may_recover(context_, *alloc_) ? health_policy(*alloc_) : std::nullopt) {
     constexpr Duration kNextLook = std::chrono::seconds(10);
     health_.emplace(*policy, machine_->roles(), context_.loop.now());
     if (!std::ranges::all_of(*judged, &TaskView::dead))
