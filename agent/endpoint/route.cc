@@ -177,7 +177,7 @@ constexpr HttpRoute kRoutes[] = {
     {kWrites, "/v1/machine/wipe", kMachineWipe, kOptional},
     {kWrites, "/v1/machine/repair", kMachineRepair, kOptional},
     {kGet, "/v1/machine/config", kMachineConfigGet, kNone, kReply, "", "", "origins"},
-    {kWrites, "/v1/machine/config", kMachineConfigApply, kData, kReply, "", "", "deadline"},
+    {kWrites, "/v1/machine/config", kMachineConfigApply, kData, kReply, "", "", "deadline cas"},
     {kGet, "/v1/agent/servers", kStatusPeers, kNone, kField, "peers"},
     {kWrites, "/v1/operator/scheduler/configuration", kOperatorSchedulerSetConfiguration, kJson},
 #include "agent/endpoint/routes_acl.inc"

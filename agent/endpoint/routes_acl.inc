@@ -58,4 +58,4 @@
     {kWrites, "/v1/node/:node_id/machine/wipe", kMachineWipe, kOptional},
     {kWrites, "/v1/node/:node_id/machine/repair", kMachineRepair, kOptional},
     {kGet, "/v1/node/:node_id/machine/config", kMachineConfigGet, kNone, kReply, "", "", "origins"},
-    {kWrites, "/v1/node/:node_id/machine/config", kMachineConfigApply, kData, kReply, "", "", "deadline"},
+    {kWrites, "/v1/node/:node_id/machine/config", kMachineConfigApply, kData, kReply, "", "", "deadline cas"},

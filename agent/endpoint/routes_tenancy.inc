@@ -1,8 +1,8 @@
 // Rows of route.cc: namespaces, quotas, variables and workload identities.
     {kGet, "/v1/namespaces", kNamespaceListNamespaces, kNone, kField, "namespaces"},
-    {kWrites, "/v1/namespace", kNamespaceUpsertNamespaces, kJson, kEmpty},
+    {kWrites, "/v1/namespace", kNamespaceUpsertNamespaces, kJson, kEmpty, "", "", "cas"},
     {kGet, "/v1/namespace/:name", kNamespaceGetNamespace, kNone, kField, "namespace", "Namespace not found"},
-    {kWrites, "/v1/namespace/:name", kNamespaceUpsertNamespaces, kJson, kEmpty},
+    {kWrites, "/v1/namespace/:name", kNamespaceUpsertNamespaces, kJson, kEmpty, "", "", "cas"},
     {kDelete, "/v1/namespace/:name", kNamespaceDeleteNamespaces, kNone, kEmpty},
     {kGet, "/v1/quotas", kQuotaListQuotaSpecs, kNone, kField, "quotas"},
     {kGet, "/v1/quota-usages", kQuotaListQuotaUsages, kNone, kField, "usages"},

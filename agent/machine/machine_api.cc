@@ -7,6 +7,7 @@
 #include <format>
 #include <span>
 
+#include "agent/endpoint/edit_conflict.h"
 #include "agent/machine/config_change.h"
 #include "agent/machine/first_token.h"
 #include "agent/machine/profile_store.h"
@@ -105,6 +106,10 @@ void describe_repairs(const std::string& root, schema::MachineInfoReply& reply) 
     shown.set_boot_id(report.boot_id);
     shown.mutable_lines()->Assign(made.lines.begin(), made.lines.end());
   }
+}
+
+std::string without_secrets(const machine::AppliedDocument& document) {
+  return machine::hide_secret_settings(machine::hide_secrets(document.text));
 }
 
 }  // namespace
@@ -389,7 +394,8 @@ io::Task<endpoint::Outcome<>> MachineApi::config_get(schema::MachineConfigReply&
   Result<std::optional<machine::AppliedDocument>> found = co_await io::run_blocking(loop_, work);
   if (!found.ok()) co_return Failure(std::move(found).error());
   if (!*found) co_return Failure(404, Code::kNotFound, "no configuration was applied to this machine: what it has comes from other sources (its ESP, the kernel's arguments, the firmware, the network, profiles); `machine config get -origins` shows it");
-  reply.set_text(machine::hide_secret_settings(machine::hide_secrets((*found)->text)));
+  reply.set_text(without_secrets(**found));
+  reply.set_revision(endpoint::revision_of(reply.text()));
   reply.set_stored((*found)->shown);
   reply.set_kept((*found)->stays);
   co_return Outcome<>();
@@ -425,9 +431,13 @@ io::Task<endpoint::Outcome<>> MachineApi::config_apply(const schema::MachineConf
   STEPPE_CO_TRY_VOID(guard());
   if (request.data().empty()) co_return endpoint::bad_request("Request body is empty: expected the machine's configuration, the whole document");
   ConfigChange change;
-  auto work = [&change, &request, &reply, standard = witness_.standard(), root = options_.root + "/"]() -> Result<machine::AppliedDocument> {
+  bool is_outdated = false;
+  auto work = [&change, &is_outdated, &request, &reply, standard = witness_.standard(), root = options_.root + "/"]() -> Result<machine::AppliedDocument> {
     STEPPE_TRY([[maybe_unused]] const kernel::Fd lock, machine::lock_config(root));
     STEPPE_TRY(const std::optional<machine::AppliedDocument> last, machine::read_applied(root));
+    is_outdated = request.has_cas() && request.cas() != (last ? endpoint::revision_of(without_secrets(*last)) : 0);
+    if (is_outdated) return endpoint::edit_conflict("machine's configuration", request.cas());
+
     ConfigBefore before{last ? std::optional(last->text) : std::nullopt, document_at(root + "run/steppe/" + std::string(machine::kStartedName)), document_at(root + "efi/steppe.hcl")};
     if (auto interfaces = device::enumerate_interfaces(); interfaces.ok()) before.interfaces = *std::move(interfaces);
     before.has_file = [&root](const std::string& path) { return ::access((root + path).c_str(), F_OK) == 0; };
@@ -447,6 +457,7 @@ io::Task<endpoint::Outcome<>> MachineApi::config_apply(const schema::MachineConf
     return applied;
   };
   Result<machine::AppliedDocument> kept = co_await io::run_blocking(loop_, work);
+  if (is_outdated) co_return Failure(409, Code::kExists, kept.error().message());
   if (!kept.ok()) co_return Failure(std::move(kept).error());
   witness_.document_applied();
   if (on_change) on_change();  // The document may ask for other extensions.

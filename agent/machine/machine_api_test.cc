@@ -18,8 +18,10 @@ namespace {
 io::Task<endpoint::Outcome<>> apply_and_show(io::Loop& loop, endpoint::Dispatcher& dispatcher, std::string& document) {
   const endpoint::CallContext context{.home = &loop, .peer = {.role = endpoint::CertificateRole::kClient}};
   const schema::MachineRequest show;
+  uint64_t revision = 0;
   for (int round = 0; round < 2; ++round) {
     schema::MachineConfigApplyRequest apply;
+    apply.set_cas(revision);
     apply.set_data(document);
     if (round == 1) apply.set_deadline("0s");
     STEPPE_CO_TRY(const auto applied, co_await dispatcher.call<endpoint::Method::kMachineConfigApply>(apply, context));
@@ -27,6 +29,13 @@ io::Task<endpoint::Outcome<>> apply_and_show(io::Loop& loop, endpoint::Dispatche
 
     STEPPE_CO_TRY(const auto shown, co_await dispatcher.call<endpoint::Method::kMachineConfigGet>(show, context));
     document = shown->text();
+
+    for (const uint64_t outdated : {uint64_t{0}, shown->revision() + 1}) {
+      apply.set_cas(outdated);
+      const auto refused = co_await dispatcher.call<endpoint::Method::kMachineConfigApply>(apply, context);
+      EXPECT_TRUE(!refused.ok() && refused.error().http_status() == 409) << outdated;
+    }
+    revision = shown->revision();
   }
   co_return endpoint::Outcome<>();
 }

@@ -11,6 +11,7 @@
 #include "agent/model/advice/command_line.h"
 #include "agent/schema/alloc.pb.h"
 #include "agent/schema/codec.h"
+#include "agent/schema/conditions.pb.h"
 #include "agent/schema/homes.pb.h"
 #include "agent/schema/node.pb.h"
 #include "agent/schema/nodes.pb.h"
@@ -130,6 +131,19 @@ io::Task<void> warn_of_volumes(Context& context, std::string node_id) {
   }
 }
 
+// The prediction of a node's loss also tells which instances fit nowhere else. Nomad lacks the route.
+io::Task<void> warn_of_no_room(Context& context, std::string node_id) {
+  http::Query query;
+  query.add("namespace", "*");
+  query.add("without", node_id);
+  schema::ConditionListReply reply;
+  if (!(co_await context.get_into("/v1/conditions", std::move(query), &reply)).ok()) co_return;
+
+  for (const schema::NodeLossEffect& effect : reply.without().effects()) {
+    if (effect.condition().kind() == "no-room") context.ui().warn(printable("Warning: " + effect.condition().cause()));
+  }
+}
+
 // Nomad lacks the route.
 io::Task<void> warn_of_homes(Context& context, const Flags& flags, std::string node_id) {
   schema::HomeListReply homes;
@@ -190,6 +204,7 @@ io::Task<int> node_drain(Context& context, const Flags& flags) {
       if (!announced.ok()) co_return fail(context, "listing the node's data", announced.error());
     }
     if (flags.on("enable")) co_await warn_of_homes(context, flags, *id);
+    if (flags.on("enable")) co_await warn_of_no_room(context, *id);
     request.set_node_id(*id);
     if (flags.on("enable")) {
       request.mutable_drain_spec()->set_deadline(*deadline);

@@ -4,10 +4,12 @@
 #include <filesystem>
 #include <format>
 
+#include "agent/endpoint/edit_conflict.h"
 #include "agent/os/rollout/channel_index.h"
 #include "agent/os/rollout/channel_state.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/spec.h"
+#include "agent/schema/codec.h"
 #include "agent/server/core/duty_list.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
@@ -51,6 +53,17 @@ bool has_ready_node(const state::Snapshot& snapshot, const Selection& selection)
     const auto node = snapshot.node(NodeId::parse(row.node_id()).value_or(NodeId()));
     return row.reason().empty() && node && node->status() == state::NodeStatus::kReady;
   });
+}
+
+// The row's own index also changes with each check of the channel.
+uint64_t settings_revision(const state::Snapshot& snapshot) {
+  const std::optional<schema::ChannelRecord> record = stored_channel(snapshot);
+  return record ? endpoint::revision_of(schema::write_json(record->settings())) : 0;
+}
+
+Outcome<> check_revision(const state::Snapshot& snapshot, const schema::ChannelRequest& request) {
+  if (!request.has_cas() || request.cas() == settings_revision(snapshot)) return {};
+  return endpoint::edit_conflict("channel", request.cas());
 }
 
 }  // namespace
@@ -261,6 +274,7 @@ io::Task<Outcome<>> ChannelFollower::status(const schema::EmptyRequest& request,
                                             schema::ChannelReply& reply) {
   auto look = [&](const state::Snapshot& snapshot, std::vector<state::WatchKey>& keys) -> Outcome<uint64_t> {
     reply = describe_channel(snapshot, core_.loop.wall());
+    reply.set_revision(settings_revision(snapshot));
     keys.clear();
     uint64_t index = 1;
     for (const std::string_view kind :
@@ -281,6 +295,7 @@ io::Task<Outcome<>> ChannelFollower::status(const schema::EmptyRequest& request,
 io::Task<Outcome<>> ChannelFollower::follow(const schema::ChannelRequest& request, const Call& call,
                                             schema::ChannelReply& reply) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await turn_.take(call.deadline()));
+  STEPPE_CO_TRY_VOID(check_revision(core_.store.snapshot(), request));
   schema::ChannelRecord record = stored_channel(core_.store.snapshot()).value_or(schema::ChannelRecord());
   const schema::ChannelSettings before = record.settings();
   schema::ChannelSettings& settings = *record.mutable_settings();
@@ -310,9 +325,11 @@ io::Task<Outcome<>> ChannelFollower::check(const schema::ChannelRequest& request
   co_return Outcome<>();
 }
 
-io::Task<Outcome<>> ChannelFollower::leave(const schema::ChannelRequest&, const Call& call, schema::ChannelReply&) {
+io::Task<Outcome<>> ChannelFollower::leave(const schema::ChannelRequest& request, const Call& call,
+                                           schema::ChannelReply&) {
   STEPPE_CO_TRY([[maybe_unused]] const io::Permits::Held turn, co_await turn_.take(call.deadline()));
   if (!stored_channel(core_.store.snapshot())) co_return follows_none();
+  STEPPE_CO_TRY_VOID(check_revision(core_.store.snapshot(), request));
   co_return co_await store(nullptr);
 }
 

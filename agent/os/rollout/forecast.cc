@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "agent/endpoint/edit_conflict.h"
 #include "agent/ingress/ingress_job.h"
 #include "agent/os/rollout/pace.h"
 #include "agent/os/rollout/rehearsal.h"
@@ -122,7 +123,7 @@ void warn_of_sites(const state::Snapshot& snapshot, const std::vector<NodeId>& r
     reply.add_warnings(std::format("all sites of the ingress will be down while node {} reboots: {}",
                                    snapshot.node(alloc.node_id())->name(),
                                    set.policy.overlaps ? "no other node has a copy of its certificates"
-                                                       : "it moves only with `ingress enable -floating-address`"));
+                                                       : "it moves only if it has a floating address"));
   }
 }
 
@@ -148,6 +149,19 @@ void warn_of_jobs(const state::Snapshot& snapshot, const std::vector<NodeId>& re
       std::format("a turn waits up to {} for batch jobs, which the expected time leaves out, and then {}: {}",
                   format_duration(Duration(spec.drain_deadline())),
                   spec.drain_force() ? "stops them" : "pauses the rollout", some_of(batch)));
+}
+
+// The order of the turns and the targets of moves are left out: they vary with the load, and harm nobody.
+uint64_t plan_revision(const schema::RolloutPlanReply& plan) {
+  std::set<std::string> facts{"image " + plan.rollout().digest()};
+  for (const std::string& digest : plan.rollout().other_digests()) facts.insert("image " + digest);
+  for (const schema::RolloutBatch& batch : plan.batches()) {
+    for (const std::string& node : batch.nodes()) facts.insert("node " + node);
+    for (const schema::RolloutMove& move : batch.moves()) {
+      if (move.to().empty()) facts.insert(std::format("down {} {}", move.namespace_(), move.name()));
+    }
+  }
+  return endpoint::revision_of(join({facts.begin(), facts.end()}, "\n"));
 }
 
 }  // namespace
@@ -193,6 +207,8 @@ io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, s
                   co_await rehearsal.replace(batches[i], leaving, most, *reply.mutable_batches(static_cast<int>(i))));
     if (!whole) break;
   }
+
+  reply.set_revision(plan_revision(reply));
   co_return reply;
 }
 

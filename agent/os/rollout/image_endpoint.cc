@@ -27,6 +27,21 @@ constexpr Duration kAskForCopy = 5s;
 constexpr Duration kLookAtFilesAgain = 5s;
 constexpr Duration kStrayKept = 1h;  // an upload that broke off goes on within it
 
+endpoint::Failure nobody_takes_images() {
+  return endpoint::bad_request(
+      "no machine of this cluster takes images: nodes on ordinary hosts do not, nor do those that started from an "
+      "unsigned one. Join one machine that has started from an image of this key, then publish it");
+}
+
+bool trusts_any_key(const state::Snapshot& snapshot) {
+  bool found = false;
+  snapshot.each_item(tables::kImageCertificates, {}, state::Order::kForward, [&](const state::ItemView&) {
+    found = true;
+    return false;
+  });
+  return found;
+}
+
 // The signer's name if any machine of the cluster trusts it.
 Outcome<std::string> signer_for_anybody(const state::Snapshot& snapshot, const schema::Image& image) {
   Result<std::string> signer(Code::kNotFound, "");
@@ -35,11 +50,7 @@ Outcome<std::string> signer_for_anybody(const state::Snapshot& snapshot, const s
     return !signer.ok();
   });
   if (signer.ok()) return *std::move(signer);
-  if (signer.error().code() == Code::kNotFound) {
-    return endpoint::bad_request(
-        "no machine of this cluster takes images: nodes on ordinary hosts do not, nor do those that started from an "
-        "unsigned one. Join one machine that has started from an image of this key, then publish it");
-  }
+  if (signer.error().code() == Code::kNotFound) return nobody_takes_images();
   return endpoint::bad_request("no machine of this cluster trusts it: " + signer.error().message());
 }
 
@@ -70,6 +81,8 @@ bool may_fetch(const state::Snapshot& snapshot, const std::string& node_id, cons
 
 io::Task<Outcome<>> ImageEndpoint::upload(const schema::ImageUploadRequest& request, const Call&,
                                           schema::ImageUploadReply& reply) {
+  if (!trusts_any_key(core_.store.snapshot())) co_return nobody_takes_images();
+
   auto work = [&] {
     return store_.write(request.digest(), request.offset(), request.size(), as_bytes(request.data()));
   };

@@ -145,6 +145,13 @@ io::Task<Outcome<>> RolloutEndpoint::start(const schema::RolloutStartRequest& re
   STEPPE_CO_TRY_VOID(check_patterns_match(core_.store.snapshot(), request.spec()));
   co_await await_first_reports(core_, request.spec(), call.deadline().stop);
 
+  if (request.has_cas()) {
+    schema::RolloutPlanReply planned;
+    STEPPE_CO_TRY_VOID(co_await plan(request, call, planned));
+    if (planned.revision() != request.cas())
+      co_return endpoint::Failure(409, Code::kExists, "The cluster has changed since the plan: plan again.");
+  }
+
   auto work = [&request, snapshot = core_.store.snapshot()] { return select_nodes(snapshot, request.spec()); };
   STEPPE_CO_TRY(Selection selection, co_await io::run_blocking(core_.loop, std::move(work)));
   STEPPE_CO_TRY(const std::string id, co_await conductor_.start(std::move(selection), call.deadline()));

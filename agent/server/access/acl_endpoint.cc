@@ -5,6 +5,7 @@
 #include "agent/acl/auth_method.h"
 #include "agent/endpoint/data_rights.h"
 #include "agent/endpoint/denial.h"
+#include "agent/endpoint/edit_conflict.h"
 #include "agent/endpoint/router.h"
 #include "agent/model/validate.h"
 #include "agent/schema/job.pb.h"
@@ -43,8 +44,7 @@ bool shows_token_without_acls(const endpoint::Message& request, const endpoint::
 // Names the cause of a write whose `cas` was not the row's index.
 Outcome<> as_conflict(Outcome<> written, std::string_view kind, uint64_t cas) {
   if (written.ok() || written.error().code() != Code::kExists) return written;
-  const char* cause = cas == 0 ? "exists already" : "has changed since it was read";
-  return endpoint::Failure(409, Code::kExists, std::format("The {} {}. Nothing was written.", kind, cause));
+  return endpoint::edit_conflict(kind, cas);
 }
 
 }  // namespace
@@ -137,7 +137,7 @@ AclMethods::Done AclMethods::put_policy(const schema::ACLPolicyRequest& request,
   schema::ACLPolicy policy = request.policy();
   if (policy.name() != request.id()) co_return bad_request("ACL policy name does not match request path");
   std::vector<std::string> faults;
-  if (!acl::is_plain_name(policy.name())) faults.push_back(std::format("invalid name '{}'", policy.name()));
+  if (!acl::is_plain_name(policy.name())) faults.push_back(acl::invalid_name(policy.name()));
   const auto stored = tables::kAclPolicies.find(core_.store.snapshot(), policy.name());
   if (const Result<> rules = acl::check_new_policy(policy.rules(), stored ? stored->rules() : ""); !rules.ok())
     faults.push_back("failed to parse rules: " + rules.error().message());
@@ -164,7 +164,7 @@ AclMethods::Done AclMethods::put_role(const schema::ACLRoleRequest& request, con
   if (!request.id().empty() && role.id() != request.id())
     co_return bad_request("ACL role ID does not match request path");
   std::vector<std::string> faults;
-  if (!acl::is_plain_name(role.name())) faults.push_back(std::format("invalid name '{}'", role.name()));
+  if (!acl::is_plain_name(role.name())) faults.push_back(acl::invalid_name(role.name()));
   if (role.description().size() > kLongestAclText)
     faults.push_back(std::format("description longer than {}", kLongestAclText));
   if (role.policies().empty()) faults.emplace_back("at least one policy should be specified");

@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/endpoint/denial.h"
+#include "agent/endpoint/edit_conflict.h"
 #include "agent/model/connect.h"
 #include "agent/model/quoted.h"
 #include "agent/schema/connect.pb.h"
@@ -104,6 +105,21 @@ bool may_name(const endpoint::Identity& who, const state::Snapshot& snapshot, co
   return owner ? who.allows(Capability::kSubmitJob, *owner) : who.allows(Capability::kManagement, {});
 }
 
+// Commits the one write of `batch`. With `cas`, the intention must be as it was in the list of that index.
+io::Task<Outcome<>> commit_intention(Core& core, const schema::IntentionWriteRequest& request, std::string id,
+                                     ItemBatch batch, schema::WriteMeta& meta) {
+  if (!request.has_cas()) co_return co_await batch.commit(core, meta);
+
+  const uint64_t index = tables::kIntentions.row_index(core.store.snapshot(), id);
+  if (index > request.cas() || (index == 0 && request.cas() != 0))
+    co_return endpoint::edit_conflict("intention", request.cas());
+
+  const Outcome<> written = co_await batch.if_index(index).commit(core, meta);
+  if (!written.ok() && written.error().code() == Code::kExists)
+    co_return endpoint::edit_conflict("intention", request.cas());
+  co_return written;
+}
+
 }  // namespace
 
 uint64_t intentions_index(const state::Snapshot& snapshot) {
@@ -150,14 +166,17 @@ io::Task<Outcome<>> ConnectEndpoint::apply(const schema::IntentionWriteRequest& 
   intention.set_description(request.description());
   ItemBatch batch;
   batch.put(tables::kIntentions, id, intention);
-  co_return co_await batch.commit(core_, *reply.mutable_meta());
+  co_return co_await commit_intention(core_, request, id, std::move(batch), *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> ConnectEndpoint::remove(const schema::IntentionWriteRequest& request, const Call&,
                                             schema::GenericReply& reply) {
   STEPPE_CO_TRY(const std::string id, intention_id(request));
   if (!core_.store.snapshot().item(tables::kIntentions, id)) co_return endpoint::not_found("intention");
-  co_return co_await ItemBatch().erase(tables::kIntentions, id).commit(core_, *reply.mutable_meta());
+
+  ItemBatch batch;
+  batch.erase(tables::kIntentions, id);
+  co_return co_await commit_intention(core_, request, id, std::move(batch), *reply.mutable_meta());
 }
 
 io::Task<Outcome<>> ConnectEndpoint::found_authority(const Call& call) {

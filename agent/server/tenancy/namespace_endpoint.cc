@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/endpoint/denial.h"
+#include "agent/endpoint/edit_conflict.h"
 #include "agent/model/quoted.h"
 #include "agent/model/validate.h"
 #include "agent/schema/codec.h"
@@ -107,14 +108,19 @@ io::Task<Outcome<>> NamespaceEndpoint::upsert(const schema::NamespaceUpsertReque
   STEPPE_CO_TRY(const io::Permits::Held turn, co_await writing_.take(call.deadline()));
   if (!space.quota().empty() && !find_quota(core_.store.snapshot(), space.quota()))
     co_return rpc_error(std::format("namespace \"{}\" using non-existent quota \"{}\"", space.name(), space.quota()));
+
+  const auto stored = find_namespace(core_.store.snapshot(), space.name());
+  if (request.has_cas() &&
+      (stored ? request.cas() == 0 || request.cas() != stored->modify_index() : request.cas() != 0))
+    co_return endpoint::edit_conflict("namespace", request.cas());
+
   space.clear_hash();
   space.clear_create_index();
   space.clear_modify_index();
 
   ItemBatch batch;
   batch.put(tables::kNamespaces, space.name(), space);
-  if (!find_namespace(core_.store.snapshot(), space.name()))
-    batch.put(tables::kNamespaceStarts, space.name(), std::to_string(core_.loop.wall().unix_ns));
+  if (!stored) batch.put(tables::kNamespaceStarts, space.name(), std::to_string(core_.loop.wall().unix_ns));
   co_return co_await batch.commit(core_, *reply.mutable_meta());
 }
 
