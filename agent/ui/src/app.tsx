@@ -7,6 +7,7 @@ import logo from "./logo.svg";
 import SignIn from "./pages/sign_in";
 import { Overlays } from "./parts/action";
 import { Menu } from "./parts/menu";
+import { NewJoinTokens } from "./parts/nodes/new_join_tokens";
 import { NewSecrets } from "./parts/new_secrets";
 import { usePath } from "./router";
 import { Route } from "./routes";
@@ -110,6 +111,7 @@ export function App() {
         {/* Hidden, not removed: what was typed outlasts an expired token. */}
         <div hidden={mustSignIn || (hasLapsed && section !== "settings")}>
           {!hasLapsed && <NewSecrets />}
+          {!hasLapsed && <NewJoinTokens />}
           <Route key={`${userNumber} ${page}`} path={path} />
         </div>
       </main>

@@ -9,7 +9,7 @@ function load(path) {
   return import(`data:text/javascript,${encodeURIComponent(script)}`);
 }
 const { isDuration, linesOf, wordOf } = await load("../src/model/job_words.ts");
-const { lifetimeOf } = await load("../src/model/lifetime.ts");
+const { lifetimeOf } = await load("../src/model/duration.ts");
 
 const pairs = (path, pattern) => new Map([...read(path).matchAll(pattern)].map(([, key, value]) => [key, value]));
 const apiNames = pairs("../../schema/job.proto", /(\w+) = \d+ \[json_name = "(\w+)"/g);

@@ -8,7 +8,7 @@ const { page } = await openPage(browser, { ignoreHTTPSErrors: true, viewport });
 const { press, see } = person(page);
 
 await page.goto(`${agent}/ui/jobs/${process.argv[2]}`);
-await see("sudo steppe ui -authenticate");
+await see("sudo steppe context env");
 await page.locator("input[type=password]").fill(rootToken);
 await press("Sign in");
 

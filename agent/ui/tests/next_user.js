@@ -25,6 +25,18 @@ async function createToken(Name) {
 
 const assertGone = async (text) => assert(!(await page.content()).includes(text), `the page still has ${text}`);
 
+/** Also searches all that the page's scripts can still reach. */
+async function assertForgotten(...texts) {
+  const inspector = await page.context().newCDPSession(page);
+  const chunks = [];
+  inspector.on("HeapProfiler.addHeapSnapshotChunk", ({ chunk }) => chunks.push(chunk));
+  await inspector.send("HeapProfiler.collectGarbage");
+  await inspector.send("HeapProfiler.takeHeapSnapshot");
+  const heap = chunks.join("");
+  assert(heap.includes("X-Nomad-Token"));
+  for (const text of texts) assert(!heap.includes(text), `the page's memory still has ${text}`);
+}
+
 // It outlasts other pages, and the end of a token that is replaced by its like.
 const first = await newToken("admin");
 await page.goto(`${agent}/ui/administration`);
@@ -65,4 +77,46 @@ await tab.goto(`${agent}/ui/settings/tokens`);
 await person(tab).press("Sign out");
 await page.getByRole("dialog").waitFor({ state: "detached" });
 await assertGone(made);
+await tab.close();
+
+// A dialog is out of sight when its token ends. Its like gets it back, and another user gets nothing.
+const value = `value-${crypto.randomUUID()}`;
+await call("PUT", "/v1/keys", { key: "private", value: btoa(value) });
+let own = await newToken("keeper");
+await page.goto(`${agent}/ui/keys?key=private`);
+await signIn(page, own.SecretID);
+await press("Edit");
+await revoke(own);
+await see("Your token has expired");
+await page.getByRole("dialog").waitFor({ state: "hidden" });
+own = await newToken("keeper");
+await signIn(page, own.SecretID);
+await page.getByRole("dialog").waitFor();
+await press("Cancel");
+
+// The answer to a request of one user comes when the next has signed in.
+await follow("Access");
+const late = Promise.withResolvers();
+const held = Promise.withResolvers();
+await page.route("**/v1/acl/token", async (route) => {
+  const response = await route.fetch();
+  held.resolve((await response.json()).SecretID);
+  await late.promise;
+  await route.fulfill({ response });
+});
+await press("Create");
+await page.getByRole("dialog").getByLabel("Name").fill("late");
+await page.getByRole("dialog").getByLabel("Type").selectOption("management");
+await page.getByRole("dialog").getByRole("button", { name: "Create" }).click();
+made = await held.promise;
+await revoke(own);
+await see("Your token has expired");
+await signIn(page, rootToken);
+await see("(yours)");
+late.resolve();
+await page.unrouteAll({ behavior: "wait" });
+await follow("Jobs");
+await see("Run a job");
+await assertGone(made);
+await assertForgotten(made, value, btoa(value));
 await browser.close();

@@ -80,7 +80,7 @@ const { page, errors } = await openPage(browser);
 const { confirm, press, see } = person(page);
 // Name: address, a text that shows when the page is complete, and what to do first.
 const PAGES = {
-  "sign-in": ["", "sudo steppe ui -authenticate"],
+  "sign-in": ["", "sudo steppe context env"],
   jobs: ["jobs", "storefront"],
   run: ["jobs/run", "resources"],
   plan: ["jobs/run", "Plan for", () => press("Plan")],

@@ -23,7 +23,7 @@ await admin.see("deployer, reader");
 
 await admin.page.goto(`${agent}/ui/clients/add`);
 await admin.confirm("Create a join token", { "Expires after": "90m", Description: "by default" });
-await admin.page.getByRole("row", { name: /client.*by default/ }).waitFor();
+await admin.page.getByRole("row", { name: /by default.*client/ }).waitFor();
 
 const team = await signIn(teamToken, "jobs/run");
 await team.page.locator("input[type=file]").setInputFiles(file);

@@ -1,20 +1,11 @@
 // Two people edit the same objects, and no change is lost unannounced. Unsaved text outlasts another page.
 import assert from "node:assert/strict";
-import { accessibilityFindings, agent, call, launch, openPage, person, rootToken } from "./browser.js";
+import { readFileSync } from "node:fs";
+import { accessibilityFindings, call, launch } from "./browser.js";
+import { signedIn } from "./signed_in.js";
 
 const browser = await launch();
-
-async function signedIn() {
-  const { page } = await openPage(browser, { ignoreHTTPSErrors: true });
-  await page.goto(`${agent}/ui/jobs`);
-  await page.locator("input[type=password]").fill(rootToken);
-  await page.keyboard.press("Enter");
-  await person(page).see("Run a job");
-  const dialog = page.getByRole("dialog");
-  const submit = (name) => dialog.getByRole("button", { name, exact: true }).click();
-  return { page, dialog, submit, open: (path) => page.goto(`${agent}/ui/${path}`), ...person(page) };
-}
-const [slower, faster] = [await signedIn(), await signedIn()];
+const [slower, faster] = [await signedIn(browser), await signedIn(browser)];
 const both = (step) => Promise.all([slower, faster].map(step));
 
 await call("PUT", "/v1/acl/policy/shared", { Name: "shared", Rules: 'node { policy = "read" }' });
@@ -40,6 +31,50 @@ await assert.rejects(
   /409.*exists already/,
 );
 
+/** Both edit `field` in the dialog of `button`, the slower one from an older state. */
+async function race(path, row, button, field, [earlier, later] = ["earlier", "later"]) {
+  await both(async (one) => {
+    await one.open(path);
+    await one.button(button, row ? one.row(row) : one.page).click();
+    await one.dialog.getByLabel(field).fill(one === faster ? earlier : later);
+  });
+  await faster.submit(button);
+  await faster.dialog.waitFor({ state: "detached" });
+  await slower.submit(button);
+  await slower.see(/has changed/);
+  assert.equal(await slower.dialog.getByLabel(field).inputValue(), later);
+}
+
+await call("PUT", "/v1/namespace/common", { Name: "common", Meta: { team: "shop" } });
+await race("namespaces", "common", "Edit", "Description");
+await assert.rejects(call("PUT", "/v1/namespace/common?cas=0", { Name: "common" }), /409.*exists already/);
+const { Description, Meta } = await call("GET", "/v1/namespace/common");
+assert.deepEqual([Description, Meta], ["earlier", { team: "shop" }]);
+await race("namespaces", "default", "Edit", "Description");
+
+const intention = { SourceName: "shop", DestinationName: "db", Action: "deny" };
+await call("PUT", "/v1/connect/intentions", intention);
+await race("services/intentions", "shop", "Edit", "Description");
+await assert.rejects(call("PUT", "/v1/connect/intentions?cas=0", intention), /409.*exists already/);
+await assert.rejects(call("DELETE", "/v1/connect/intentions?source=shop&destination=db&cas=1"), /409/);
+assert.deepEqual((await call("GET", "/v1/connect/intentions")).Intentions, [{ ...intention, Description: "earlier" }]);
+
+await call("PUT", "/v1/keys", { key: "shared", value: btoa("first") });
+await race("keys?key=shared", "", "Edit", "Value");
+assert.equal(atob((await call("GET", "/v1/keys?key=shared"))[0].Value), "earlier");
+
+const [{ ID: node }] = await call("GET", "/v1/nodes");
+await call("POST", `/v1/client/metadata?node_id=${node}`, { Meta: { shelf: "first" } });
+await race(`clients/${node}/attributes`, "shelf", "Edit", "Value");
+assert.equal((await call("GET", `/v1/client/metadata?node_id=${node}`)).Meta.shelf, "earlier");
+
+const Key = readFileSync("/src/tests/data/channel-1/channel.crt", "utf8");
+await call("PUT", "/v1/channel", { Settings: { Key, Policy: "rollout" } });
+await race("rollouts", "", "Change", "Window for rollouts", ["0 3 * * *", "0 4 * * *"]);
+assert.equal((await call("GET", "/v1/channel")).Channel.Settings.Rollout.Window, "0 3 * * *");
+await assert.rejects(call("DELETE", "/v1/channel?cas=1"), /409/);
+await call("DELETE", "/v1/channel");
+
 async function planProfile(one, server) {
   await one.open("edit-profile");
   const text = `profile "lab" {}\ntime { servers = ["${server}"] }\n`;
@@ -55,6 +90,8 @@ await slower.submit("Apply");
 await slower.see("has changed since the plan");
 assert.match((await call("GET", "/v1/profile/lab/text")).Text, /faster\.lan/);
 await slower.press("Cancel");
+await slower.press("Plan");
+await slower.see("This replaces version 1 of lab, which your text is not based on");
 
 await slower.follow("Jobs");
 await slower.press("Run a job");

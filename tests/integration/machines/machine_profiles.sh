@@ -74,4 +74,18 @@ expect_text "which has reverted" '^17' swappiness_of m1
 expect_text "it has reached no other machine" '^Nodes += 1 reverted, 2 skipped$' steppe rollout status
 expect_text "and is not the target" '^Target += version 1 \(version 2 failed\)$' profile status web
 reaches "health reports it" 'profile web has failed' steppe health
+
+cat >cut.hcl <<'HCL'
+profile "cut" {
+  select { node_class = ["racked"] }
+  rollout {
+    soak  = "1s"
+    trial = "30s"
+  }
+}
+network { dhcp_on_others = false }
+HCL
+expect "the web UI applies such a profile, and follows its trial" env STEPPE_ADDR="$NOMAD_ADDR" \
+  NODE_EXTRA_CA_CERTS="$NOMAD_CACERT" node /src/agent/ui/tests/profile_trial.js cut.hcl m3 "reached no server" updating
+reaches "its machine is back" ' m3 +ready' steppe rollout machines
 end_test

@@ -1,3 +1,4 @@
+import { plainRefusal } from "../model/refusal";
 import { Signal } from "../signal";
 import { base, stored } from "../site";
 
@@ -21,6 +22,19 @@ const keptToken = stored("localStorage", "token");
 export const token = new Signal(keptToken.read());
 token.listen(() => keptToken.write(token.value));
 addEventListener("storage", () => token.set(keptToken.read()));
+
+/** Aborts the requests of a token when that is given up, so that their answers reach no other user. */
+let ofToken = new AbortController();
+let formerToken = token.value;
+token.listen(() => {
+  if (formerToken) {
+    ofToken.abort();
+    ofToken = new AbortController();
+  }
+  formerToken = token.value;
+});
+export const whileSignedIn = (signal?: AbortSignal) =>
+  signal ? AbortSignal.any([signal, ofToken.signal]) : ofToken.signal;
 
 const keptRegion = stored("sessionStorage", "region");
 export const region = new URLSearchParams(location.search).get("region") ?? keptRegion.read();
@@ -63,7 +77,8 @@ function harmsOf(error: unknown): Harm[] | undefined {
   return (JSON.parse(error.message) as { Harms?: Harm[] }).Harms;
 }
 
-export async function request(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<Response> {
+export async function request(method: string, path: string, body?: unknown, abort?: AbortSignal): Promise<Response> {
+  const signal = whileSignedIn(abort);
   let response: Response;
   try {
     response = await fetch(agentUrl(inRegion(path)), {
@@ -77,11 +92,11 @@ export async function request(method: string, path: string, body?: unknown, sign
       body: body === undefined || body instanceof Blob ? body : JSON.stringify(body),
     });
   } catch {
-    if (!signal?.aborted) reachable.set(false);
+    if (!signal.aborted) reachable.set(false);
     throw new ApiError(0, "The agent does not answer.");
   }
   reachable.set(response.status !== 502 && response.status !== 504);
-  if (!response.ok) throw new ApiError(response.status, (await response.text()) || response.statusText);
+  if (!response.ok) throw new ApiError(response.status, plainRefusal(await response.text()) || response.statusText);
   return response;
 }
 
@@ -103,6 +118,8 @@ export async function put<T = unknown>(path: string, body?: unknown, method = "P
   writes.set(writes.value + 1);
   return (text ? JSON.parse(text) : undefined) as T;
 }
+/** Makes a write fail if the object has changed since it was read at that index or revision. 0: it must not exist. */
+export const ifStill = (path: string, read: number) => withQuery(path, `cas=${read}`);
 export const remove = (path: string) => put(path, undefined, "DELETE");
 
 /** Saves as a file of no particular type, so that the browser never renders a task's content. */

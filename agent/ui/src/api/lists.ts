@@ -39,7 +39,14 @@ export function useNodes(query: "" | "?resources=true" = ""): Live<Node[]> {
   return rights.known && !allowed ? DENIED : nodes;
 }
 
-export const useNamespaces = () => useLive<{ Name: string; Description: string; Quota: string }[]>("/v1/namespaces");
+export interface Namespace {
+  Name: string;
+  Description: string;
+  Quota: string;
+  ModifyIndex: number;
+}
+
+export const useNamespaces = () => useLive<Namespace[]>("/v1/namespaces");
 
 /** With "default" first. */
 export function useNamespaceNames(): string[] {

@@ -82,6 +82,7 @@ interface Watch {
   abort?: AbortController;
 }
 const watches = new Map<string, Watch>();
+token.listen(() => watches.clear());
 
 /** The current answer of a GET route. Components that name the same path share one request. Null reads nothing. */
 export function useLive<T>(path: string | null, { poll, bulk }: Mode = {}): Live<T> {

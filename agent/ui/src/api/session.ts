@@ -56,6 +56,15 @@ export async function startSingleSignOn(method: string) {
   location.assign(AuthURL);
 }
 
+async function exchangeLink(secret: string): Promise<string> {
+  try {
+    return (await put<{ Token: Token }>("/v1/acl/token/onetime/exchange", { OneTimeSecretID: secret })).Token.SecretID;
+  } catch (cause) {
+    if (!(cause instanceof ApiError) || cause.status !== 403) throw cause;
+    throw new Error("this link was used already, or has expired. A link works once, within ten minutes.", { cause });
+  }
+}
+
 /** Completes a sign-in that the address carries: a one-time token, or a provider's answer. Returns where to go next. */
 export async function restoreSession(): Promise<string | undefined> {
   const query = new URLSearchParams(location.search);
@@ -64,8 +73,7 @@ export async function restoreSession(): Promise<string | undefined> {
   try {
     if (once) {
       setParameter("ott", "");
-      const answer = await put<{ Token: Token }>("/v1/acl/token/onetime/exchange", { OneTimeSecretID: once });
-      token.set(answer.Token.SecretID);
+      token.set(await exchangeLink(once));
     } else if (pending && (query.has("state") || query.has("error"))) {
       pendingLogin.write("");
       if (query.has("error")) throw new Error(query.get("error_description") ?? query.get("error") ?? "");

@@ -1,6 +1,6 @@
 // The one connection that carries all waiting reads and streams. multiplexer.h describes the protocol.
 import { Signal } from "../signal";
-import { type Answer, ApiError, fetchAnswer, inRegion, socketUrl, token } from "./http";
+import { type Answer, ApiError, fetchAnswer, inRegion, socketUrl, token, whileSignedIn } from "./http";
 
 interface Message {
   ID?: number;
@@ -67,15 +67,16 @@ interface Options {
 }
 
 /** One GET over the socket. */
-export async function exchange(path: string, { signal, head = false, piece }: Options): Promise<Answer> {
+export async function exchange(path: string, { signal: abort, head = false, piece }: Options): Promise<Answer> {
+  const signal = whileSignedIn(abort);
   if (!(await isOpen())) throw new ApiError(0, LOST.Body);
-  signal?.throwIfAborted();
+  signal.throwIfAborted();
   const id = ++lastId;
   const answer = { body: "", index: "" };
   return new Promise((resolve, reject) => {
     const end = (error?: ApiError) => {
       waiting.delete(id);
-      signal?.removeEventListener("abort", cancel);
+      signal.removeEventListener("abort", cancel);
       if (error) reject(error);
       else resolve(answer);
     };
@@ -83,7 +84,7 @@ export async function exchange(path: string, { signal, head = false, piece }: Op
       socket.send(JSON.stringify({ ID: id }));
       end(new ApiError(0, "Cancelled."));
     };
-    signal?.addEventListener("abort", cancel);
+    signal.addEventListener("abort", cancel);
     waiting.set(id, ({ Status: status = 200, Index, Body, End }) => {
       if (status < 200 || status > 299) return end(new ApiError(status, Body || `The agent answered ${status}.`));
       answer.index ||= Index ?? "";

@@ -1,15 +1,18 @@
-import { api, put, remove } from "../api/http";
+import { api, ifStill, put, remove } from "../api/http";
 import { useLive } from "../api/live";
-import { useRights } from "../api/session";
-import type { Token } from "../api/types";
+import { session, useRights } from "../api/session";
+import { get } from "../api/socket";
+import type { List, Token } from "../api/types";
 import { commaList, shortId } from "../format";
-import { lifetimeOf } from "../model/lifetime";
+import { lifetimeOf } from "../model/duration";
 import { Action, type Field, type Values } from "../parts/action";
 import { Ago, Card, Empty, Loaded, Page, Tabs, Text } from "../parts/basics";
+import { type Consequence, someOf } from "../parts/consequences";
 import { showUntilSaved } from "../parts/new_secrets";
-import { Roles, useChoices } from "../parts/roles";
+import { type Role, Roles, useChoices } from "../parts/roles";
 import { Table } from "../parts/table";
 import { go, type PageProps } from "../router";
+import { useSignal } from "../signal";
 import { acls } from "../site";
 
 interface Policy {
@@ -32,7 +35,7 @@ const policyFields = (policy?: Policy): Field[] => [
 ];
 
 const createPolicy = ({ name = "", description, rules }: Values) =>
-  put(`${policyPath(name)}?cas=0`, { Name: name, Description: description, Rules: rules });
+  put(ifStill(policyPath(name), 0), { Name: name, Description: description, Rules: rules });
 
 function Policies({ allowed }: { allowed: boolean }) {
   const add = (
@@ -72,6 +75,16 @@ function Policies({ allowed }: { allowed: boolean }) {
   );
 }
 
+async function holdersOf(policy: string): Promise<Consequence[]> {
+  const tokens = await get<Token[]>("/v1/acl/tokens");
+  const roles = (await get<List<Role>>("/v1/acl/roles")) ?? [];
+  const names = [
+    ...roles.filter((role) => role.Policies?.some(({ Name }) => Name === policy)).map(({ Name }) => `role ${Name}`),
+    ...tokens.filter((one) => one.Policies?.includes(policy)).map((one) => one.Name || shortId(one.AccessorID)),
+  ];
+  return names.length > 0 ? [{ tone: "warn", text: `These have it: ${someOf(names)}.` }] : [];
+}
+
 function OnePolicy({ name, allowed }: { name: string; allowed: boolean }) {
   const path = policyPath(name);
   return (
@@ -87,7 +100,7 @@ function OnePolicy({ name, allowed }: { name: string; allowed: boolean }) {
                 ask={`Edit ${name}`}
                 fields={policyFields(policy)}
                 run={({ description, rules }) =>
-                  put(`${path}?cas=${policy.ModifyIndex}`, { ...policy, Description: description, Rules: rules })
+                  put(ifStill(path, policy.ModifyIndex), { ...policy, Description: description, Rules: rules })
                 }
               />
               <Action
@@ -96,6 +109,7 @@ function OnePolicy({ name, allowed }: { name: string; allowed: boolean }) {
                 allowed={allowed}
                 ask={`Delete policy ${name}?`}
                 text="Tokens that have it lose its rights at once."
+                forecast={() => holdersOf(name)}
                 run={() => remove(path).then(() => go("administration/policies"))}
               />
             </>
@@ -118,7 +132,9 @@ const tokenFields = (policies: Field, roles: Field): Field[] => [
   {
     name: "ttl",
     label: "Expires after",
-    hint: "Such as 30m, 8h or 30d; empty for never. The servers allow up to their acl.token_max_expiration_ttl, which is 24h by default.",
+    type: "duration",
+    words: ["never"],
+    hint: "Such as 30m or 8h; empty for never. By default the servers allow up to 24h.",
   },
 ];
 
@@ -141,10 +157,13 @@ async function createToken({ name, type, policies, roles, ttl }: Values) {
 function Tokens({ allowed }: { allowed: boolean }) {
   const policyChoices = useChoices("policies", "Policies");
   const roleChoices = useChoices("roles", "Roles");
+  const { self } = useSignal(session);
+  const isOwn = (t: Token) => t.AccessorID === self?.AccessorID;
+  const policyText = (name: string) => (policyChoices.options?.includes(name) === false ? `${name} (deleted)` : name);
   const grants = (t: Token) =>
     t.Type === "management"
       ? "everything"
-      : [...(t.Policies ?? []), ...(t.Roles ?? []).map((role) => `role ${role.Name}`)].join(", ");
+      : [...(t.Policies ?? []).map(policyText), ...(t.Roles ?? []).map((role) => `role ${role.Name}`)].join(", ");
   return (
     <Card
       title="Tokens"
@@ -168,7 +187,7 @@ function Tokens({ allowed }: { allowed: boolean }) {
             order="Name"
             empty={null}
             columns={[
-              { name: "Name", cell: (t) => t.Name, sort: (t) => t.Name },
+              { name: "Name", cell: (t) => (isOwn(t) ? `${t.Name} (yours)` : t.Name), sort: (t) => t.Name },
               { name: "Allows", cell: grants },
               { name: "Accessor", cell: (t) => <span class="id">{shortId(t.AccessorID)}</span>, wide: true },
               { name: "Created", cell: (t) => <Ago time={t.CreateTime} />, sort: (t) => t.CreateTime, wide: true },
@@ -185,7 +204,11 @@ function Tokens({ allowed }: { allowed: boolean }) {
                     kind="danger"
                     allowed={allowed}
                     ask={`Revoke ${t.Name || shortId(t.AccessorID)}?`}
-                    text="Whoever uses it loses access at once."
+                    text={
+                      isOwn(t)
+                        ? "You are signed in with this token, and are signed out at once."
+                        : "Whoever uses it loses access at once."
+                    }
                     run={() => remove(api`/v1/acl/token/${t.AccessorID}`)}
                   />
                 ),

@@ -1,15 +1,17 @@
-import { useState } from "preact/hooks";
-import { api, messageOf, put } from "../api/http";
+import { useRef, useState } from "preact/hooks";
+import { api, messageOf, put, remove } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
-import { Action } from "../parts/action";
-import { Card, Empty, Loaded, Notice, Page } from "../parts/basics";
+import { Action, type Field, type Values } from "../parts/action";
+import { Card, Empty, Loaded, Page } from "../parts/basics";
+import { type Consequence, Consequences, someOf } from "../parts/consequences";
 import { ResumedDraft, useDraft } from "../parts/drafts";
 import type { EditorProps } from "../parts/editor";
 import { lazy } from "../parts/lazy";
 import { type ProfileMachine, ProfileMachines } from "../parts/profile_machines";
 import { Table } from "../parts/table";
 import { go, type PageProps } from "../router";
+import type { ProfileStatus } from "./profile";
 
 const Editor = lazy<EditorProps>(() => import("../parts/editor"));
 
@@ -32,12 +34,45 @@ interface Plan {
   Warnings: string[];
 }
 
-function Review({ plan, text, sent }: { plan: Plan; text: string; sent: () => void }) {
-  const reboots = plan.Machines.filter((machine) => machine.State === "reboot").length;
-  const apply = async () => {
-    await put("/v1/profiles", { Text: text, Version: plan.Version });
+const DELETE = "delete it";
+const formerField = (name: string): Field => ({
+  name: "former",
+  label: `The profile ${name}`,
+  options: [DELETE, "keep it"],
+  hint: "Deleting it completes a rename. Machines that only it selects lose its settings, which may reboot them.",
+});
+
+/** The text in the editor. */
+interface Edit {
+  text: string;
+  /** The newest version when the editing began; 0 for a new profile. */
+  base: number;
+}
+
+/** `name` is that of the profile that was opened, if any. */
+function consequencesOf(plan: Plan, name: string, { base }: Edit): Consequence[] {
+  const list: Consequence[] = [];
+  const isRenamed = !!name && plan.Name !== name;
+  if (isRenamed) list.push({ tone: "warn", text: `The new name makes a new profile beside ${name}.` });
+
+  const unseen = plan.Version - 1;
+  if (unseen > (isRenamed ? 0 : base)) {
+    const text = `This replaces version ${unseen} of ${plan.Name}, which your text is not based on. Check the differences.`;
+    list.push({ tone: "bad", text });
+  }
+
+  const rebooting = plan.Machines.filter((machine) => machine.State === "reboot").map((machine) => machine.Name);
+  if (rebooting.length > 0) list.push({ tone: "warn", text: `Drained and rebooted in turn: ${someOf(rebooting)}.` });
+  return [...list, ...plan.Warnings.map((text): Consequence => ({ tone: "warn", text }))];
+}
+
+function Review({ plan, name, edit, sent }: { plan: Plan; name: string; edit: Edit; sent: () => void }) {
+  const isRenamed = !!name && plan.Name !== name;
+  const apply = async ({ former }: Values) => {
+    await put("/v1/profiles", { Text: edit.text, Version: plan.Version });
     sent();
     go(api`profiles/${plan.Name}`);
+    if (former === DELETE) await remove(api`/v1/profile/${name}`);
   };
   return (
     <Card
@@ -47,14 +82,13 @@ function Review({ plan, text, sent }: { plan: Plan; text: string; sent: () => vo
           label="Apply"
           kind="primary"
           ask={`Apply version ${plan.Version} of ${plan.Name}?`}
-          text={`Machines that are drained and rebooted in turn: ${reboots}.`}
+          fields={isRenamed ? [formerField(name)] : []}
+          forecast={async () => consequencesOf(plan, name, edit)}
           run={apply}
         />
       }
     >
-      {plan.Warnings.map((warning) => (
-        <Notice tone="warn">{warning}</Notice>
-      ))}
+      <Consequences of={consequencesOf(plan, name, edit)} />
       <Table
         label="List of differences"
         rows={plan.Differences}
@@ -71,10 +105,11 @@ function Review({ plan, text, sent }: { plan: Plan; text: string; sent: () => vo
   );
 }
 
-function Draft({ name = "", initial }: { name?: string; initial: string }) {
+function Draft({ name = "", stored }: { name?: string; stored: Edit }) {
   const allowed = useRights().has("management");
-  const draft = useDraft<string>(`profile ${name}`);
-  const text = draft.typed ?? initial;
+  const draft = useDraft<Edit>(`profile ${name}`);
+  const edit = draft.typed ?? stored;
+  const { text } = edit;
   const [result, setResult] = useState<{ text?: string; plan?: Plan; error?: string }>({});
   const plan = () =>
     put<Plan>("/v1/profiles/plan", { Text: text }).then(
@@ -85,29 +120,39 @@ function Draft({ name = "", initial }: { name?: string; initial: string }) {
     <>
       <ResumedDraft of={draft} />
       <Card title="Profile" actions={<Action label="Plan" kind="primary" allowed={allowed} run={plan} />}>
-        <Editor label="Profile file" value={text} onChange={draft.keep} />
+        <Editor label="Profile file" value={text} onChange={(typed) => draft.keep({ ...edit, text: typed })} />
       </Card>
       {result.error && (
         <div class="notice bad lines" role="alert">
           {result.error}
         </div>
       )}
-      {result.plan && result.text === text && <Review plan={result.plan} text={text} sent={draft.discard} />}
+      {result.plan && result.text === text && (
+        <Review plan={result.plan} name={name} edit={edit} sent={draft.discard} />
+      )}
     </>
   );
 }
 
+function Existing({ name }: { name: string }) {
+  const status = useLive<ProfileStatus>(api`/v1/profile/${name}`, { poll: 2000 });
+  const base = status.data?.Profile.Versions.at(-1)?.Version ?? 0;
+  const stored = useLive<{ Text: string }>(base ? api`/v1/profile/${name}/text?version=${base}` : null);
+  // The editor stays while the text of a newer version is on its way.
+  const last = useRef<Edit>(undefined);
+  if (stored.data) last.current = { text: stored.data.Text, base };
+  const error = status.error ?? stored.error;
+  return (
+    <Loaded live={{ data: error?.status === 403 ? undefined : last.current, error }} what="this profile">
+      {(edit) => <Draft name={name} stored={edit} />}
+    </Loaded>
+  );
+}
+
 export default function EditProfile({ path: [name] }: PageProps) {
-  const stored = useLive<{ Text: string }>(name ? api`/v1/profile/${name}/text` : null);
   return (
     <Page title={name ? `Edit ${name}` : "New profile"} above={[["Profiles", "profiles"]]}>
-      {name ? (
-        <Loaded live={stored} what="this profile">
-          {({ Text }) => <Draft name={name} initial={Text} />}
-        </Loaded>
-      ) : (
-        <Draft initial={EXAMPLE} />
-      )}
+      {name ? <Existing name={name} /> : <Draft stored={{ text: EXAMPLE, base: 0 }} />}
     </Page>
   );
 }

@@ -4,6 +4,7 @@ import { api, put } from "../api/http";
 import { useLive } from "../api/live";
 import type { List } from "../api/types";
 import { bytes, fromBase64, matches, toBase64 } from "../format";
+import { afterEditing, forEditing } from "../model/line_ends";
 import { Action, type Field } from "../parts/action";
 import { Card, Empty, Facts, Loaded, Page, Search, Text } from "../parts/basics";
 import { Table } from "../parts/table";
@@ -28,7 +29,7 @@ async function write(change: { key: string; cas: number; value?: string; flags?:
 
 function asText(value: Uint8Array): string | undefined {
   try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(value);
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(value);
   } catch {
     return undefined;
   }
@@ -48,8 +49,8 @@ function KeyValue({ pair: { Key: key, Value, Flags: flags, Session, ModifyIndex:
         <Action
           label="Edit"
           ask={`Edit ${key}`}
-          fields={[valueField(text)]}
-          run={({ value = "" }) => write({ key, cas, flags, value: toBase64(value) })}
+          fields={[valueField(forEditing(text))]}
+          run={({ value = "" }) => write({ key, cas, flags, value: toBase64(afterEditing(text, value)) })}
         />
       )}
       <Action

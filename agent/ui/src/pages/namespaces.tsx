@@ -1,16 +1,54 @@
-import { api, put, remove } from "../api/http";
-import { useNamespaces } from "../api/lists";
+import { api, ifStill, put, remove } from "../api/http";
+import { type Namespace, useNamespaces } from "../api/lists";
 import { useRights } from "../api/session";
-import { find } from "../api/socket";
+import { get } from "../api/socket";
+import type { Tone } from "../model/status";
 import { Action, type Values } from "../parts/action";
 import { Card, Empty, Loaded, Page } from "../parts/basics";
+import { type Consequence, someOf } from "../parts/consequences";
 import { Table } from "../parts/table";
 
 const pathOf = (name: string) => api`/v1/namespace/${name}`;
 
-async function create({ name = "", description }: Values) {
-  if (await find(pathOf(name))) throw new Error(`The namespace ${name} exists already.`);
-  await put(pathOf(name), { Name: name, Description: description });
+const create = ({ name = "", description }: Values) =>
+  put(ifStill(pathOf(name), 0), { Name: name, Description: description });
+
+async function jobsErasedWith(name: string): Promise<Consequence[]> {
+  const jobs = await get<{ ID: string; Status: string }[]>(api`/v1/jobs?namespace=${name}`);
+  const list = (tone: Tone, start: string, some: typeof jobs): Consequence[] =>
+    some.length > 0 ? [{ tone, text: `${start}: ${someOf(some.map((job) => job.ID))}.` }] : [];
+  const stopped = jobs.filter((job) => job.Status === "dead");
+  const others = jobs.filter((job) => job.Status !== "dead");
+  return [
+    ...list("warn", "Stop these jobs first", others),
+    ...list("bad", "These stopped jobs are erased for good, with all their versions", stopped),
+  ];
+}
+
+function Actions({ of, allowed }: { of: Namespace; allowed: boolean }) {
+  const path = pathOf(of.Name);
+  return (
+    <>
+      <Action
+        label="Edit"
+        allowed={allowed}
+        ask={`Edit ${of.Name}`}
+        fields={[{ name: "description", label: "Description", value: of.Description }]}
+        run={({ description }) => put(ifStill(path, of.ModifyIndex), { ...of, Description: description })}
+      />{" "}
+      {of.Name !== "default" && (
+        <Action
+          label="Delete"
+          kind="danger"
+          allowed={allowed}
+          ask={`Delete namespace ${of.Name}?`}
+          text="Its stopped jobs and its content are erased with it. It must have no running jobs, variables or volumes."
+          forecast={() => jobsErasedWith(of.Name)}
+          run={() => remove(path)}
+        />
+      )}
+    </>
+  );
 }
 
 export default function Namespaces() {
@@ -49,20 +87,7 @@ export default function Namespaces() {
                 },
                 { name: "Description", cell: (n) => n.Description },
                 { name: "Quota", cell: (n) => n.Quota, wide: true },
-                {
-                  name: "Actions",
-                  cell: (n) =>
-                    n.Name !== "default" && (
-                      <Action
-                        label="Delete"
-                        kind="danger"
-                        allowed={allowed}
-                        ask={`Delete namespace ${n.Name}?`}
-                        text="It must have no running jobs and no variables."
-                        run={() => remove(pathOf(n.Name))}
-                      />
-                    ),
-                },
+                { name: "Actions", cell: (n) => <Actions of={n} allowed={allowed} /> },
               ]}
             />
           )}

@@ -9,6 +9,7 @@ import { Allocations } from "../parts/allocations";
 import { Ago, Bar, Card, Empty, Facts, Loaded, Notice, Page, Pairs, Status, Tabs } from "../parts/basics";
 import { Conditions } from "../parts/conditions";
 import { ContainerImages } from "../parts/container_images";
+import { DeviceValues } from "../parts/nodes/device_values";
 import { DrainActions } from "../parts/drain";
 import { PowerSwitches } from "../parts/power";
 import { NodeDrives } from "../parts/drives";
@@ -17,6 +18,7 @@ import { NodeMoves } from "../parts/volume_transfer";
 import { gpusOf, NodeGpus } from "../parts/gpus";
 import { MachineDetails } from "../parts/machine";
 import { NodeLoss } from "../parts/node_loss";
+import { NodeMeta } from "../parts/nodes/node_meta";
 import { Table } from "../parts/table";
 import { Usage } from "../parts/usage";
 import { allocationLink, nodeLink, type PageProps } from "../router";
@@ -145,9 +147,8 @@ const Attributes = ({ node }: { node: Node }) => (
         ]}
       />
     </Card>
-    <Card title="Metadata">
-      <Pairs of={node.Meta} />
-    </Card>
+    <NodeMeta node={node} />
+    <DeviceValues name={node.Name} />
     <Card title="Attributes">
       <Pairs of={node.Attributes} />
     </Card>

@@ -81,7 +81,7 @@ function NodeList({ nodes }: { nodes: Node[] }) {
             <Empty title="No node matches">Change the search or the filters.</Empty>
           ) : (
             <Empty title="No nodes yet">
-              Start one with <code>steppe agent -client -servers ADDRESS</code>.
+              <a href="clients/add">Add a machine</a> to run jobs.
             </Empty>
           )
         }

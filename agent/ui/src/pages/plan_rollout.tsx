@@ -2,20 +2,12 @@ import { useState } from "preact/hooks";
 import { messageOf, put } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
-import type { Image, List, Rollout, RolloutNode } from "../api/types";
+import type { Image } from "../api/types";
 import { commaList } from "../format";
-import { Action, type Field, Input, type Values, valuesOf } from "../parts/action";
-import { Card, Empty, Notice, Page } from "../parts/basics";
-import { Table } from "../parts/table";
-import { go, useParameter } from "../router";
-
-interface Plan {
-  spec: object;
-  Rollout: Rollout;
-  Batches: List<{ Wave: number; Nodes: string[]; Scheduled: boolean; Moves: List<{ Name: string; To: string }> }>;
-  Skipped: List<RolloutNode>;
-  Warnings: List<string>;
-}
+import { type Field, Input, type Values, valuesOf } from "../parts/action";
+import { Card, Page } from "../parts/basics";
+import { type Plan, RolloutPlan } from "../parts/nodes/rollout_plan";
+import { useParameter } from "../router";
 
 const FIELDS: Field[] = [
   {
@@ -24,13 +16,21 @@ const FIELDS: Field[] = [
     hint: "A number, or a percentage such as 10%. Empty: it grows from one node to a tenth",
   },
   { name: "canaries", label: "Canaries", type: "number", value: 1, required: true, hint: "Of each hardware class" },
-  { name: "soak", label: "Soak time", value: "1m", required: true, hint: "How long each node must stay healthy" },
+  {
+    name: "soak",
+    label: "Soak time",
+    type: "duration",
+    value: "1m",
+    required: true,
+    hint: "How long each node must stay healthy",
+  },
   { name: "datacenters", label: "Datacenters", hint: "Separated by commas; empty for all" },
   { name: "pools", label: "Node pools", hint: "Separated by commas; empty for all" },
   { name: "revert", label: "Revert all nodes on a failure", type: "checkbox" },
+  { name: "downgrade", label: "Allow a downgrade", type: "checkbox" },
 ];
 
-const specOf = (image: string, { unavailable, canaries, soak, datacenters, pools, revert }: Values) => ({
+const specOf = (image: string, { unavailable, canaries, soak, datacenters, pools, revert, downgrade }: Values) => ({
   Image: image,
   MaxUnavailable: unavailable,
   Canaries: Number(canaries),
@@ -38,62 +38,18 @@ const specOf = (image: string, { unavailable, canaries, soak, datacenters, pools
   Datacenters: commaList(datacenters),
   NodePools: commaList(pools),
   AutoRevert: !!revert,
+  Downgrade: !!downgrade,
 });
-
-function Review({ plan }: { plan: Plan }) {
-  const start = async () =>
-    go(`rollouts/${(await put<{ Rollout: Rollout }>("/v1/rollouts", { Spec: plan.spec })).Rollout.ID}`);
-  return (
-    <Card
-      title="Plan"
-      actions={
-        <Action
-          label="Start"
-          kind="primary"
-          ask={`Start the rollout of ${plan.Rollout.Version}?`}
-          text="Each node is drained and rebooted in turn."
-          run={start}
-        />
-      }
-    >
-      {plan.Warnings?.map((warning) => (
-        <Notice tone="warn">{warning}</Notice>
-      ))}
-      {plan.Skipped?.map((node) => (
-        <Notice tone="idle">
-          {node.Name} is skipped: {node.Reason}
-        </Notice>
-      ))}
-      <Table
-        label="Order of nodes"
-        rows={(plan.Batches ?? []).map((batch, i) => ({ ...batch, step: i + 1 }))}
-        rowKey={(b) => `${b.step}`}
-        empty={<Empty title="No node would be upgraded">Choose another image, or select more nodes.</Empty>}
-        columns={[
-          { name: "Step", cell: (b) => b.step },
-          { name: "Nodes", cell: (b) => b.Nodes.join(", ") },
-          {
-            name: "Allocations that move",
-            cell: (b) =>
-              !b.Scheduled
-                ? "not predicted"
-                : b.Moves?.map((move) => `${move.Name} ${move.To ? `to ${move.To}` : "stays"}`).join(", ") || "none",
-          },
-        ]}
-      />
-    </Card>
-  );
-}
 
 export default function PlanRollout() {
   const [digest] = useParameter("image");
   const image = useLive<Image[]>("/v1/images").data?.find((one) => [one.Digest, one.Version].includes(digest));
   const allowed = useRights().has("management");
-  const [result, setResult] = useState<{ plan?: Plan; error?: string }>({});
+  const [result, setResult] = useState<{ plan?: Plan; spec?: object; error?: string }>({});
   const plan = (form: HTMLFormElement) => {
     const spec = specOf(digest, valuesOf(form));
     put<Plan>("/v1/rollouts/plan", { Spec: spec }).then(
-      (made) => setResult({ plan: { ...made, spec } }),
+      (made) => setResult({ plan: made, spec }),
       (error) => setResult({ error: messageOf(error) }),
     );
   };
@@ -122,7 +78,7 @@ export default function PlanRollout() {
           {result.error}
         </div>
       )}
-      {result.plan && <Review plan={result.plan} />}
+      {result.plan && result.spec && <RolloutPlan plan={result.plan} spec={result.spec} />}
     </Page>
   );
 }

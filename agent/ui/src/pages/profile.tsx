@@ -60,6 +60,22 @@ export function selectorsOf(status: ProfileStatus): string {
   return [...parts, ...meta].join("; ") || "all machines";
 }
 
+function whyInactive({ Profile, Target }: ProfileStatus): string | undefined {
+  if (Profile.Deleted) return "It is deleted.";
+  return Target ? undefined : "It has no working version, so no machine gets it. Edit it and apply it again.";
+}
+
+function Failure({ status: { Profile, Target } }: { status: ProfileStatus }) {
+  const newest = Profile.Versions.at(-1);
+  if (Profile.Deleted || newest?.Status !== "failed") return null;
+  return (
+    <Notice tone="bad">
+      <strong>Version {newest.Version} has failed.</strong> {newest.Failure}
+      {Target > 0 && <div>The machines keep version {Target}.</div>}
+    </Notice>
+  );
+}
+
 function Versions({ status: { Profile, Target }, allowed }: { status: ProfileStatus; allowed: boolean }) {
   const revert = ({ Version }: Version) => (
     <Action
@@ -114,6 +130,7 @@ export default function ProfilePage({ path: [name = ""] }: PageProps) {
       <Loaded live={live} what="this profile">
         {(status) => (
           <>
+            <Failure status={status} />
             {status.Profile.Halted && (
               <Notice tone="warn">Its rollout was aborted. Apply the profile again to go on.</Notice>
             )}
@@ -131,7 +148,7 @@ export default function ProfilePage({ path: [name = ""] }: PageProps) {
               />
             </Card>
             <Card title="Machines">
-              <ProfileMachines machines={status.Machines} column="State" />
+              <ProfileMachines machines={status.Machines} column="State" inactive={whyInactive(status)} />
             </Card>
             <Card title="Versions">
               <Versions status={status} allowed={allowed} />

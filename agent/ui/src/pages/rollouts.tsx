@@ -167,11 +167,7 @@ export default function Rollouts() {
               rows={rows}
               rowKey={(m) => m.NodeID}
               order="Name"
-              empty={
-                <Empty title="No node runs Steppe's operating system">
-                  Boot one from an image. Agents on other Linux hosts take no part in rollouts.
-                </Empty>
-              }
+              empty={<Empty title="No node runs Steppe's operating system">Boot one from an image.</Empty>}
               columns={[
                 {
                   name: "Name",
@@ -185,6 +181,7 @@ export default function Rollouts() {
             />
           )}
         </Loaded>
+        <small>Agents on other Linux hosts take no part in rollouts.</small>
       </Card>
       <Waiting allowed={allowed} />
     </Page>

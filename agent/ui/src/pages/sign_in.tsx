@@ -70,10 +70,10 @@ export default function SignIn() {
             </div>
           </form>
           <p class="dim">
-            On the host where you ran <code>cluster init</code>, <code>sudo steppe ui -authenticate</code> prints a link
-            that signs you in. A machine's set-up page showed the token when it created the cluster. If the token is
-            lost, run <code>sudo steppe cluster admin-token</code> on a server, or type <code>token</code> on its
-            console if it is a machine.
+            On the host where you ran <code>cluster init</code>, <code>sudo steppe context env</code> prints the token.
+            A machine's set-up page showed it when it created the cluster. If the token is lost, run{" "}
+            <code>sudo steppe cluster admin-token</code> on a server, or type <code>token</code> on its console if it is
+            a machine.
           </p>
         </Card>
       </Page>

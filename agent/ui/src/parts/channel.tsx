@@ -1,5 +1,5 @@
 // The channel that the cluster follows: its newest version, the fixes in it, and the policy.
-import { api, put, remove } from "../api/http";
+import { api, ifStill, put, remove } from "../api/http";
 import { useLive } from "../api/live";
 import { go } from "../router";
 import { Action, type Values } from "./action";
@@ -22,9 +22,10 @@ interface Standing {
   Channel: { Settings: Settings; Index: { Version: string; Fixes: Fix[] } | null; Checked?: string } | null;
   State: string;
   Problem: string;
+  Revision: number;
 }
 
-function Follow({ before, allowed }: { before?: Settings; allowed: boolean }) {
+function Follow({ before, path, allowed }: { before?: Settings; path: string; allowed: boolean }) {
   const save = ({ url = "", key, policy, window }: Values) => {
     const kept = before?.Rollout?.Window ? before.Rollout : undefined;
     const rollout = {
@@ -34,7 +35,7 @@ function Follow({ before, allowed }: { before?: Settings; allowed: boolean }) {
       TimeZone: kept?.TimeZone ?? Intl.DateTimeFormat().resolvedOptions().timeZone,
     };
     const Rollout = policy === "rollout" ? rollout : null;
-    return put("/v1/channel", { Settings: { ...before, URL: url.trim(), Key: key, Policy: policy, Rollout } });
+    return put(path, { Settings: { ...before, URL: url.trim(), Key: key, Policy: policy, Rollout } });
   };
 
   return (
@@ -84,6 +85,7 @@ export function Channel({ allowed }: { allowed: boolean }) {
   const live = useLive<Standing>("/v1/channel", { poll: 3000 });
   const channel = live.data?.Channel;
   const version = channel?.Index?.Version ?? "";
+  const path = ifStill("/v1/channel", live.data?.Revision ?? 0);
   const actions = (
     <>
       {["available", "failed"].includes(live.data?.State ?? "") && (
@@ -95,10 +97,8 @@ export function Channel({ allowed }: { allowed: boolean }) {
         />
       )}
       {channel && <Action label="Check now" allowed={allowed} run={() => put("/v1/channel/check")} done="Checked." />}
-      <Follow before={channel?.Settings} allowed={allowed} />
-      {channel && (
-        <Action label="Leave" kind="danger" allowed={allowed} ask="Stop updates?" run={() => remove("/v1/channel")} />
-      )}
+      {live.data && <Follow before={channel?.Settings} path={path} allowed={allowed} />}
+      {channel && <Action label="Leave" kind="danger" allowed={allowed} ask="Stop updates?" run={() => remove(path)} />}
     </>
   );
 

@@ -2,8 +2,10 @@ import { api, put } from "../api/http";
 import { useRights } from "../api/session";
 import type { Node } from "../api/types";
 import { plural } from "../format";
+import { forecastDrain } from "../model/drain_forecast";
+import { nanosecondsOf } from "../model/duration";
 import { Action, forEach, type Values } from "./action";
-import { DrainWarnings } from "./node_holdings";
+import { ReplaceDeadNode } from "./nodes/replace_dead_node";
 
 /** The controls that move work off nodes and back. Each acts on those of the nodes that it applies to. */
 export function DrainActions({ nodes }: { nodes: Node[] }) {
@@ -12,6 +14,9 @@ export function DrainActions({ nodes }: { nodes: Node[] }) {
   const still = nodes.filter((node) => !node.Drain);
   const eligible = still.filter((node) => node.SchedulingEligibility === "eligible");
   const ineligible = still.filter((node) => node.SchedulingEligibility !== "eligible");
+  // Only a node that answers can hand over its data.
+  const answering = still.filter((node) => node.Status === "ready");
+  const dead = nodes.length === 1 ? nodes.find((node) => node.Status === "down") : undefined;
   const named = (some: Node[]) => (some.length === 1 ? some[0]?.Name : plural(some.length, "node"));
   const change = (some: Node[], verb: string, body: object) =>
     forEach(
@@ -20,9 +25,9 @@ export function DrainActions({ nodes }: { nodes: Node[] }) {
       (node) => put(api`/v1/node/${node.ID}/${verb}`, body),
     );
   // A deadline would stop the jobs whose volumes have yet to move.
-  const drain = ({ minutes, system, data }: Values) =>
+  const drain = ({ deadline = "", system, data }: Values) =>
     change(still, "drain", {
-      DrainSpec: { Deadline: data ? 0 : Number(minutes) * 60e9 || -1, IgnoreSystemJobs: !!system },
+      DrainSpec: { Deadline: data ? 0 : nanosecondsOf(deadline) || -1, IgnoreSystemJobs: !!system },
       Meta: data ? { move_data: "true" } : undefined,
     });
   return (
@@ -51,12 +56,14 @@ export function DrainActions({ nodes }: { nodes: Node[] }) {
           done="The drain was stopped."
         />
       )}
-      {still.length > 0 && (
+      {dead && <ReplaceDeadNode node={dead} />}
+      {answering.length > 0 && (
         <Action
           label="Replace"
           allowed={allowed}
-          ask={`Replace ${named(still)}?`}
-          run={() => change(still, "drain", { DrainSpec: { Deadline: 0 }, Meta: { move_data: "true" } })}
+          ask={`Replace ${named(answering)}?`}
+          forecast={() => forecastDrain(answering, () => true)}
+          run={() => change(answering, "drain", { DrainSpec: { Deadline: 0 }, Meta: { move_data: "true" } })}
           done="The volumes are moving. The drain follows."
           text="Volumes and host paths are copied to other nodes while their jobs run. Each job then stops briefly and starts there, and the rest is drained."
         />
@@ -69,26 +76,20 @@ export function DrainActions({ nodes }: { nodes: Node[] }) {
           ask={`Drain ${named(still)}?`}
           run={drain}
           done="The drain has begun."
-          text={
-            <>
-              Allocations stop here and start on other nodes where they can. No new ones are placed until the node is
-              made eligible.
-              {still.map((node) => (
-                <DrainWarnings key={node.ID} id={node.ID} name={node.Name} />
-              ))}
-            </>
-          }
+          text="Allocations stop here and start on other nodes where they can. No new ones are placed until the node is made eligible."
+          forecast={() => forecastDrain(still, ({ data }) => !!data)}
           fields={[
             {
               name: "data",
               label: "Move volumes to other nodes first, as Replace does",
               type: "checkbox",
+              when: () => answering.length === still.length,
             },
             {
-              name: "minutes",
-              label: "Deadline in minutes",
-              type: "number",
-              value: 60,
+              name: "deadline",
+              label: "Deadline",
+              type: "duration",
+              value: "1h",
               required: true,
               hint: "What is left then is stopped. 0 stops everything at once.",
               when: ({ data }) => !data,

@@ -4,6 +4,7 @@ import { api } from "../api/http";
 import { useLive } from "../api/live";
 import type { Node } from "../api/types";
 import { bytes, duration, milliseconds } from "../format";
+import { nodeLink } from "../router";
 import { Ago, Card, Facts, Notice } from "./basics";
 
 export interface EdgeNode {
@@ -66,7 +67,14 @@ export function EdgeCard({ node }: { node: Node }) {
   const path = node.Status === "ready" ? api`/v1/client/link?node_id=${node.ID}` : null;
   const link = useLive<Link>(path, { poll: 60_000 }).data;
   return (
-    <Card title="Edge node">
+    <Card
+      title="Edge node"
+      actions={
+        <a class="button" href={`${nodeLink(node.ID)}/attributes`}>
+          Metadata and values
+        </a>
+      }
+    >
       {link?.ClockWrong && (
         <Notice tone="warn">
           Its clock is {duration(Math.abs(link.ClockOffset) / 1e9)} {link.ClockOffset > 0 ? "ahead of" : "behind"} the

@@ -15,13 +15,26 @@ const noteOf = ({ Reason, Overridden }: ProfileMachine) =>
     .filter(Boolean)
     .join("; ");
 
-export function ProfileMachines({ machines, column }: { machines: ProfileMachine[]; column: string }) {
+interface Props {
+  machines: ProfileMachine[];
+  column: string;
+  /** Why the profile selects no machine, now or later. */
+  inactive?: string;
+}
+
+export function ProfileMachines({ machines, column, inactive }: Props) {
   return (
     <Table
       label="List of machines"
       rows={machines}
       rowKey={(m) => m.NodeID}
-      empty={<Empty title="No machine is selected">A machine that matches later gets the profile by itself.</Empty>}
+      empty={
+        inactive ? (
+          <Empty title="No machine has this profile">{inactive}</Empty>
+        ) : (
+          <Empty title="No machine is selected">A machine that matches later gets the profile by itself.</Empty>
+        )
+      }
       columns={[
         { name: "Name", cell: (m) => <a href={`${nodeLink(m.NodeID)}/machine`}>{m.Name}</a>, sort: (m) => m.Name },
         { name: column, cell: (m) => <Status of={m.State} />, sort: (m) => m.State },

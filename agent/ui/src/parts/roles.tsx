@@ -1,4 +1,4 @@
-import { api, put, remove } from "../api/http";
+import { api, ifStill, put, remove } from "../api/http";
 import { useLive } from "../api/live";
 import type { List } from "../api/types";
 import { commaList } from "../format";
@@ -6,7 +6,7 @@ import { Action, type Field, type Values } from "./action";
 import { Card, Empty, Loaded } from "./basics";
 import { Table } from "./table";
 
-interface Role {
+export interface Role {
   ID: string;
   Name: string;
   Description: string;
@@ -51,7 +51,9 @@ export function Roles({ allowed }: { allowed: boolean }) {
         allowed={allowed}
         ask={`Edit ${role.Name}`}
         fields={fields(policies, role)}
-        run={(values) => put(api`/v1/acl/role/${role.ID}?cas=${role.ModifyIndex}`, { ID: role.ID, ...roleOf(values) })}
+        run={(values) =>
+          put(ifStill(api`/v1/acl/role/${role.ID}`, role.ModifyIndex), { ID: role.ID, ...roleOf(values) })
+        }
       />{" "}
       <Action
         label="Delete"
