@@ -47,7 +47,10 @@ async function install(page) {
 }
 
 async function newToken(page) {
-  await person(page).confirm("Create a join token");
+  const dialog = page.getByRole("dialog");
+  await person(page).press("Create a join token");
+  await dialog.getByLabel("Role").selectOption("server");
+  await person(page).button("Create a join token", dialog).click();
   return page.getByRole("region", { name: "Join token", exact: true }).textContent();
 }
 

@@ -13,30 +13,31 @@ run() {
     s/^        image .*/&\nports = ["http"]/' | must steppe job run -detach -
 }
 build() { publish "$1" "[ ! -e /log/broken-$1 ] || exit 3; httpd -h /log"; }
+devices_are() { [ "$(devices)" = "$1" ]; }
+is_stopped() { [ "$(query job/app/devices "any(.Stopped[]; .Version == $1)")" = true ]; }
 for name in zero one two three; do build $name; done
 
 run zero
-await_devices() { [ "$(devices)" = "$1" ]; }
-await await_devices s1=0/failing
+await devices_are s1=0/failing
 touch log/ready
 until_text "a device that has missed its deadline stops failing" '^s1=0/current$' devices
 
 # Trouble so recent would excuse the next versions.
 must steppe job stop -purge app
 run zero
-await await_devices s1=0/current
+await devices_are s1=0/current
 await deployed
 
 touch log/broken-one
 run one
-await await_devices s1=0/left-behind
+await is_stopped 1
 rm log/broken-one
 expect "a stopped version is tried again" in_browser devices.js retry
 
 touch log/broken-two
 run two
-await await_devices s1=1/left-behind
+await is_stopped 2
 run three
-await await_devices s1=3/current
+await devices_are s1=3/current
 expect "an old stop is not shown, and a hold names its version" in_browser devices.js hold
 end_test
