@@ -131,9 +131,9 @@ std::string veth_name(const Attachment& attachment) {
   return std::format("vethst{:x}", attachment.cookie & 0xffffffff);
 }
 
-bool Bridge::exists() const { return link_index(settings_.name) != 0; }
+bool TaskBridge::exists() const { return link_index(settings_.name) != 0; }
 
-Result<> Bridge::bring_up(kernel::RouteSocket& host) {
+Result<> TaskBridge::bring_up(kernel::RouteSocket& host) {
   STEPPE_TRY(const auto links, host.links());
   STEPPE_TRY(const auto routes, host.routes());
   for (const kernel::NetworkLink& link : links) {
@@ -157,7 +157,7 @@ Result<> Bridge::bring_up(kernel::RouteSocket& host) {
   return host.set_up(link, true);
 }
 
-Result<> Bridge::take_address(Attachment& attachment) {
+Result<> TaskBridge::take_address(Attachment& attachment) {
   const bool ipv6 = settings_.ipv6.address.size != 0;
   const uint32_t most =
       std::min(usable_addresses(settings_.ipv4), usable_addresses(ipv6 ? settings_.ipv6 : settings_.ipv4));
@@ -171,7 +171,7 @@ Result<> Bridge::take_address(Attachment& attachment) {
   return {Code::kExhausted, std::format("all addresses of {} are in use", settings_.ipv4.text())};
 }
 
-bool Bridge::take_address_of(const Attachment& last, Attachment& attachment) {
+bool TaskBridge::take_address_of(const Attachment& last, Attachment& attachment) {
   if (!used_.insert(last.ipv4.bytes).second) return false;
 
   attachment.ipv4 = last.ipv4;
@@ -179,7 +179,7 @@ bool Bridge::take_address_of(const Attachment& last, Attachment& attachment) {
   return true;
 }
 
-Result<> Bridge::provide_ipv6(kernel::RouteSocket& host, Attachment& attachment) const {
+Result<> TaskBridge::provide_ipv6(kernel::RouteSocket& host, Attachment& attachment) const {
   if (settings_.ipv6.address.size != 0) return {};
   attachment.ipv6 = {};
   if (!attachment.spec.wants_ipv6 || !has_ipv6_setting(settings_.name + "/disable_ipv6", "0")) return {};
@@ -191,7 +191,7 @@ Result<> Bridge::provide_ipv6(kernel::RouteSocket& host, Attachment& attachment)
   return {};
 }
 
-Result<> Bridge::borrow_address(Attachment& attachment) {
+Result<> TaskBridge::borrow_address(Attachment& attachment) {
   for (uint32_t number = usable_addresses(settings_.ipv4); number > 1; --number) {
     const IpAddress address = address_in(settings_.ipv4, number);
     if (!used_.insert(address.bytes).second) continue;
@@ -202,7 +202,7 @@ Result<> Bridge::borrow_address(Attachment& attachment) {
   return {Code::kExhausted, std::format("all addresses of {} are in use", settings_.ipv4.text())};
 }
 
-std::vector<IpAddress> Bridge::gateways() const {
+std::vector<IpAddress> TaskBridge::gateways() const {
   std::vector<IpAddress> addresses;
   for (const IpPrefix& subnet : {settings_.ipv4, settings_.ipv6}) {
     if (subnet.address.size != 0) addresses.push_back(address_in(subnet, 1));
@@ -210,12 +210,12 @@ std::vector<IpAddress> Bridge::gateways() const {
   return addresses;
 }
 
-Result<> Bridge::disconnect(kernel::RouteSocket& host, const Attachment& attachment) {
+Result<> TaskBridge::disconnect(kernel::RouteSocket& host, const Attachment& attachment) {
   const int link = link_index(veth_name(attachment));
   return link == 0 ? Result<>() : host.remove_link(link);
 }
 
-Result<> Bridge::connect(kernel::RouteSocket& host, const Attachment& attachment) {
+Result<> TaskBridge::connect(kernel::RouteSocket& host, const Attachment& attachment) {
   const std::string name = veth_name(attachment);
   STEPPE_TRY_VOID(host.add_veth({.name = name,
                                  .master = link_index(settings_.name),

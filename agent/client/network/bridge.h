@@ -31,9 +31,9 @@ Result<kernel::IpPrefix> choose_subnet(const std::string& bridge, const kernel::
 std::string veth_name(const Attachment& attachment);
 
 // One Linux bridge and its addresses. Calls that take a socket block. One thread at a time.
-class Bridge {
+class TaskBridge {
  public:
-  explicit Bridge(BridgeSettings settings) : settings_(std::move(settings)) {}
+  explicit TaskBridge(BridgeSettings settings) : settings_(std::move(settings)) {}
   const BridgeSettings& settings() const { return settings_; }
 
   bool exists() const;

@@ -16,7 +16,7 @@ class BridgeProbe {
   };
 
   // All three outlive it. Only set_up() and tear_down() use them.
-  BridgeProbe(kernel::RouteSocket& host, Bridge& bridge, Firewall& firewall)
+  BridgeProbe(kernel::RouteSocket& host, TaskBridge& bridge, Firewall& firewall)
       : host_(host), bridge_(bridge), firewall_(firewall) {}
 
   Result<> set_up();
@@ -29,7 +29,7 @@ class BridgeProbe {
   Result<> set_up_neighbour();
 
   kernel::RouteSocket& host_;
-  Bridge& bridge_;
+  TaskBridge& bridge_;
   Firewall& firewall_;
   Attachment task_, neighbour_;
   kernel::IpAddress gateway_;

@@ -38,7 +38,7 @@ std::set<IpFamily> families_at(std::string_view value) {
   return families;
 }
 
-// Bridge::bring_up() sets that.
+// TaskBridge::bring_up() sets that.
 bool is_bridge_of_an_agent(const kernel::NetworkLink& link) {
   return link.kind == "bridge" && sysctl_value(std::format("net/ipv4/conf/{}/route_localnet", link.name)) == "1";
 }

@@ -24,7 +24,7 @@ TEST(Bridge, AddressesOfASubnet) {
 }
 
 TEST(Bridge, AddressesAreGivenInTurnUntilNoneIsLeft) {
-  Bridge bridge({.name = "test0", .ipv4 = subnet("10.0.0.0/29")});
+  TaskBridge bridge({.name = "test0", .ipv4 = subnet("10.0.0.0/29")});
   std::vector<Attachment> all(6);
   ASSERT_TRUE(bridge.take_address(all[0]).ok());
   bridge.free_address(all[0]);

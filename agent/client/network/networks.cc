@@ -95,7 +95,7 @@ Networks::Networks(io::Loop& loop, log::Logger logger, Settings settings)
 
 Networks::~Networks() = default;
 
-Bridge* Networks::bridge_of(Mode mode) {
+TaskBridge* Networks::bridge_of(Mode mode) {
   return mode == Mode::kGroupBridge ? &group_bridge_ : mode == Mode::kContainerBridge ? &container_bridge_ : nullptr;
 }
 
@@ -114,7 +114,7 @@ Result<> Networks::adopt() {
     }
     auto attachment = std::make_unique<Attachment>(*std::move(found));
     if (attachment->boot_id == boot_id_) attachment->space = find_namespace(inhabited, *attachment);
-    Bridge* bridge = bridge_of(attachment->spec.mode);
+    TaskBridge* bridge = bridge_of(attachment->spec.mode);
     in_use_ = in_use_ || (bridge != nullptr && attachment->boot_id == boot_id_);
     if (attachment->space) {
       if (bridge != nullptr) {
@@ -166,7 +166,7 @@ Result<> Networks::open_host() {
   return {};
 }
 
-Result<> Networks::raise(Bridge& bridge) {
+Result<> Networks::raise(TaskBridge& bridge) {
   if (bridge.settings().ipv4.address.size == 0) {
     return {Code::kUnsupported, "this host has no free subnet for containers: set bridge_subnet in plugin \"docker\""};
   }
@@ -196,7 +196,7 @@ Result<> Networks::guard_link(const Attachment& attachment) {
 }
 
 Result<> Networks::build(Attachment& attachment) {
-  Bridge* bridge = bridge_of(attachment.spec.mode);
+  TaskBridge* bridge = bridge_of(attachment.spec.mode);
   if (bridge != nullptr) {
     STEPPE_TRY_VOID(raise(*bridge));
     const Attachment* last = attachment.spec.member.closed() ? closed_.last_of(attachment.spec.member.role) : nullptr;
@@ -221,11 +221,11 @@ Result<> Networks::build(Attachment& attachment) {
 }
 
 Result<> Networks::tear_down(const Attachment& attachment) {
-  if (Bridge* bridge = bridge_of(attachment.spec.mode)) {
+  if (TaskBridge* bridge = bridge_of(attachment.spec.mode)) {
     guard_->remove_link(attachment.spec.id);
     // The address stays taken unless the peers are closed to it.
     Result<> closed = closed_.remove(attachment);
-    if (closed.ok() && attachment.spec.member.closed() && host_) closed = Bridge::disconnect(*host_, attachment);
+    if (closed.ok() && attachment.spec.member.closed() && host_) closed = TaskBridge::disconnect(*host_, attachment);
     if (closed.ok()) bridge->free_address(attachment);
     if (firewall_) STEPPE_TRY_VOID(firewall_->unmap_ports(attachment));
     STEPPE_TRY_VOID(closed);
@@ -346,7 +346,7 @@ io::Task<Result<>> Networks::raise_container_bridge() {
 
 std::vector<BridgeSettings> Networks::bridges() const {
   std::vector<BridgeSettings> out;
-  for (const Bridge* bridge : {&group_bridge_, &container_bridge_}) {
+  for (const TaskBridge* bridge : {&group_bridge_, &container_bridge_}) {
     if (in_use_ && bridge->settings().ipv4.address.size != 0 && bridge->exists()) out.push_back(bridge->settings());
   }
   return out;
@@ -373,7 +373,7 @@ io::Task<Result<HostRules>> Networks::repair() {
   co_return rules;
 }
 
-io::Task<Result<std::vector<Traffic>>> Networks::probe(Bridge& bridge) {
+io::Task<Result<std::vector<Traffic>>> Networks::probe(TaskBridge& bridge) {
   BridgeProbe test(*host_, bridge, *firewall_);
   const Result<> ready = co_await alone([&] { return test.set_up(); });
   std::vector<Traffic> blocked;
@@ -386,7 +386,7 @@ io::Task<Result<std::vector<Traffic>>> Networks::probe(Bridge& bridge) {
 
 io::Task<void> Networks::test_bridge(Mode mode, HostRules rules) {
   const auto turn = co_await probe_turn_.take();
-  Bridge& bridge = *bridge_of(mode);
+  TaskBridge& bridge = *bridge_of(mode);
   Verdict& verdict = verdicts_[mode];
   const size_t fingerprint = rules.fingerprint + rules.legacy_size;
   if ((verdict.fingerprint == fingerprint && loop_.now() < verdict.expires) || !bridge.exists()) co_return;

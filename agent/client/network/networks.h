@@ -84,16 +84,16 @@ class Networks {
   };
 
   io::Task<Result<HostRules>> repair();
-  io::Task<Result<std::vector<Traffic>>> probe(Bridge& bridge);
+  io::Task<Result<std::vector<Traffic>>> probe(TaskBridge& bridge);
   io::Task<void> test_bridge(Mode mode, HostRules rules);
   Result<> adopt();
   Result<> open_host();
-  Result<> raise(Bridge& bridge);
+  Result<> raise(TaskBridge& bridge);
   Result<> build(Attachment& attachment);
   Result<> guard_link(const Attachment& attachment);
   Result<> tear_down(const Attachment& attachment);
   Result<> write_record(const Attachment& attachment) const;
-  Bridge* bridge_of(Mode mode);
+  TaskBridge* bridge_of(Mode mode);
   io::Task<Result<>> alone(std::function<Result<>()> work);
   io::Task<void> remove(std::unique_ptr<Attachment> attachment);
 
@@ -115,9 +115,9 @@ class Networks {
   bool in_use_ = false, filters_forwarding_ = false, container_bridge_raised_ = false;
 
   // Used by alone() only.
-  Bridge group_bridge_, container_bridge_;
+  TaskBridge group_bridge_, container_bridge_;
   ClosedNamespaces closed_{group_bridge_.gateways()};
-  std::set<const Bridge*> raised_;
+  std::set<const TaskBridge*> raised_;
   std::vector<Attachment> adopted_ports_;  // until the firewall has them
   std::vector<kernel::Fd> claims_;
   std::optional<kernel::RouteSocket> host_;
