@@ -114,6 +114,7 @@ std::vector<Advice> other_steps(const std::string& name) {
           steps::join_cluster(),
           steps::demote_member(member),
           steps::stop_job(named),
+          steps::restart_job(named),
           steps::grant_job(named),
           steps::apply_policy(policy),
           steps::allow_call(name, name),

@@ -1,9 +1,9 @@
 // The condition `secret-outdated`.
 #include <format>
 
-#include "agent/lib/http_message/message.h"
 #include "agent/monitoring/conditions/instance_conditions.h"
 #include "agent/monitoring/conditions/job_conditions.h"
+#include "agent/monitoring/conditions/steps.h"
 #include "agent/monitoring/secrets/held_values.h"
 #include "init/base/text.h"
 
@@ -14,17 +14,6 @@ struct ValueHolders {
   std::set<std::string> tasks;  // in quotes
   std::set<AllocId> allocs;
 };
-
-Advice rolling_restart_of(const state::JobView& job) {
-  schema::AdviceCall call;
-  call.set_label("Restart");
-  call.set_method("PUT");
-  call.set_path(std::format("/v1/job/{}/rolling-restart?namespace={}", http::percent_encode(job.id()),
-                            http::percent_encode(job.ns())));
-  call.add_capabilities("alloc-lifecycle");
-  call.set_question(std::format("Restart {}, one allocation after another?", job.id()));
-  return CommandLine("job restart -rolling").in(job.ns()).operand(job.id()).call(std::move(call));
-}
 
 }  // namespace
 
@@ -54,7 +43,8 @@ std::set<AllocId> examine_secrets(const state::Snapshot& snapshot, const state::
         .cause =
             std::format("{} {} {} an old value of the variable {}", is_one ? "task" : "tasks",
                         join({holders.tasks.begin(), holders.tasks.end()}, ", "), is_one ? "holds" : "hold", variable),
-        .next_step = "a task reads it when it starts, so restart the job with " + rolling_restart_of(job),
+        .next_step =
+            "a task reads it when it starts, so restart the job with " + steps::restart_job({job.ns(), job.id()}),
         .alloc_id = holders.allocs.begin()->text()};
     out.add(kSecretOutdated, variable, diagnosis).condition.set_count(std::ssize(holders.allocs));
   }

@@ -355,6 +355,12 @@ Advice stop_job(Named job) {
   return CommandLine("job stop").in(job.space).operand(job.id).call(asking(std::format("Stop {}?", job.id), call));
 }
 
+Advice restart_job(Named job) {
+  schema::AdviceCall call = button("Restart", {"PUT", job_path(job, "rolling-restart")}, "alloc-lifecycle");
+  call.set_question(std::format("Restart {}, one allocation after another?", job.id));
+  return CommandLine("job restart -rolling").in(job.space).operand(job.id).call(std::move(call));
+}
+
 Advice revert_job_to(Named job, uint64_t version, uint64_t current) {
   schema::JobRevertRequest request;
   request.set_job_id(std::string(job.id));

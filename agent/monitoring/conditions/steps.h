@@ -116,6 +116,7 @@ Advice forgive_image(std::string_view node_id, std::string_view digest);
 
 // These have a button that asks first.
 Advice stop_job(Named job);
+Advice restart_job(Named job);
 // The button works only while `current` is the job's version.
 Advice revert_job_to(Named job, uint64_t version, uint64_t current);
 Advice restart_ingress();

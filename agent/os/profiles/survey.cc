@@ -147,13 +147,8 @@ std::pair<Standing::State, std::string> Survey::hindrance(const rollout::KnownMa
   if (standing.in_turn) return {kSettling, "it finishes its present turn first"};
   if (machine.node.status() != state::NodeStatus::kReady)
     return {kWaiting, "it is offline, and catches up when it returns"};
-  if (standing.has.own_trial()) {
-    return {
-        kWaiting,
-        std::format(
-            "its own configuration is on trial; if that waits for the next start, run `steppe machine reboot -node {}`",
-            machine.node.name())};
-  }
+  if (standing.has.own_trial())
+    return {kWaiting, "its own configuration is on trial; if that waits for the next start, reboot the machine"};
 
   const Facts& first = facts_.at(standing.turn.profiles(0));
   if (!first.window_open) return {kWaiting, std::format("it waits for the window ({})", first.limits->spec().window())};
