@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "agent/endpoint/edit_conflict.h"
 #include "agent/monitoring/conditions/stored_set.h"
 #include "agent/monitoring/notifications/presets.h"
 #include "agent/schema/agent.pb.h"
@@ -33,11 +34,6 @@ Outcome<> try_template(const Target& target, const std::string& region, WallTime
   return {};
 }
 
-endpoint::Failure target_conflict(uint64_t cas) {
-  const char* cause = cas == 0 ? "exists already" : "has changed since it was read";
-  return {409, Code::kExists, std::format("The target {}. Nothing was written.", cause)};
-}
-
 }  // namespace
 
 void Notifier::add_methods(endpoint::Dispatcher& dispatcher) {
@@ -65,7 +61,7 @@ Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const
                                schema::GenericReply& reply) {
   if (request.has_cas() &&
       request.cas() != tables::kNotificationTargets.row_index(core_.store.snapshot(), request.name()))
-    co_return target_conflict(request.cas());
+    co_return endpoint::edit_conflict("target", request.cas());
 
   schema::NotificationRequest whole = request;
   if (const Result<Target> before = open_target(core_, request.name()); before.ok()) keep_secrets(*before, whole);
@@ -91,7 +87,8 @@ Notifier::Done Notifier::apply(const schema::NotificationRequest& request, const
   batch.erase(tables::kFailingTargets, request.name()).erase(tables::kClusterFacts, reached_row(request.name()));
 
   const Outcome<> stored = co_await batch.commit(core_, *reply.mutable_meta());
-  if (!stored.ok() && stored.error().code() == Code::kExists) co_return target_conflict(request.cas());
+  if (!stored.ok() && stored.error().code() == Code::kExists)
+    co_return endpoint::edit_conflict("target", request.cas());
   co_return stored;
 }
 

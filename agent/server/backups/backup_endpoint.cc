@@ -3,6 +3,7 @@
 #include <format>
 
 #include "agent/endpoint/data_rights.h"
+#include "agent/endpoint/edit_conflict.h"
 #include "agent/endpoint/harms.h"
 #include "agent/schema/node.pb.h"
 #include "agent/server/backups/backup_rules.h"
@@ -118,10 +119,6 @@ Outcome<DataDuty::Writes> begin_restores(const state::Snapshot& snapshot, const 
     writes.push_back(tables::kBackupRepositories.put(row.path(), stored.row, stored.index));
   }
   return writes;
-}
-
-endpoint::Failure backup_settings_conflict() {
-  return {409, Code::kExists, "The settings of backups have changed since they were read. Nothing was written."};
 }
 
 void warn_of_old_restics(const state::Snapshot& snapshot, schema::BackupSetupReply& reply) {
@@ -242,7 +239,8 @@ BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& req
                                            schema::BackupSetupReply& reply) {
   STEPPE_CO_TRY(const auto turn, co_await setups_.take(call.deadline()));
   const uint64_t read_at = tables::kBackupSettings.row_index(core_.store.snapshot(), kBackupSettingsRow);
-  if (request.has_cas() && request.cas() != read_at) co_return backup_settings_conflict();
+  if (request.has_cas() && request.cas() != read_at)
+    co_return endpoint::edit_conflict("setup of backups", request.cas());
 
   Result<BackupSetup> examined = co_await examine_setup(context_, request, call.deadline().stop);
   if (request.has_plan()) {
@@ -286,7 +284,9 @@ BackupEndpoint::Done BackupEndpoint::setup(const schema::BackupSetupRequest& req
     batch.put(tables::kBackupRepositories, row.path(), row);
   }
   const Outcome<uint64_t> stored = co_await batch.commit(core_);
-  if (!stored.ok()) co_return stored.error().code() == Code::kExists ? backup_settings_conflict() : stored.error();
+  if (!stored.ok())
+    co_return stored.error().code() == Code::kExists ? endpoint::edit_conflict("setup of backups", request.cas())
+                                                     : stored.error();
 
   core_.log.info("backups are set up", {{"target", target.settings.target()}});
   *reply.mutable_settings() = target.settings;

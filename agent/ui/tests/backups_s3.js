@@ -136,7 +136,7 @@ await play({
     await other.confirm("Change", { "Trial restores": "20s" });
     await fill("Keep last", "9");
     await submit("Change");
-    await see("have changed since they were read");
+    await see("The setup of backups has changed since it was read");
     await submit("Cancel");
     await see("every 20s");
     assert.equal((await status()).Settings.KeepLast, 8);

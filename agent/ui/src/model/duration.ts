@@ -23,3 +23,18 @@ export function lifetimeOf(typed = ""): string {
 
   return durationOf(text);
 }
+
+/** Turns the interval of a schedule into the API's form. */
+export function intervalOf(typed: string): string {
+  if (!isDuration(typed))
+    throw new Error(`"${typed}" is no interval. Write a number with its unit, such as 15m, 6h or 1d.`);
+
+  return durationOf(typed);
+}
+
+/** In the largest unit that divides it. */
+export function intervalText(nanoseconds: number): string {
+  const seconds = Math.round(nanoseconds / 1e9);
+  const [unit, size] = Object.entries(SECONDS).findLast(([, size]) => seconds % size === 0) ?? ["s", 1];
+  return `${seconds / size}${unit}`;
+}

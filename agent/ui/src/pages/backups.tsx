@@ -12,7 +12,7 @@ import { api, put, remove, withQuery } from "../api/http";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
 import { bytes } from "../format";
-import { intervalText } from "../model/interval";
+import { intervalText } from "../model/duration";
 import { Action } from "../parts/action";
 import { Ago, Card, Empty, Facts, Loaded, Notice, Page, Status } from "../parts/basics";
 import { BackupList } from "../parts/data/backup_list";

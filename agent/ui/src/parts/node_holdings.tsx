@@ -66,14 +66,3 @@ export function RemoveNode({ id, name, allowed, method, path }: Removal) {
     />
   );
 }
-
-/** The warnings of `steppe node drain`. */
-export function DrainWarnings({ id, name }: { id: string; name: string }) {
-  const homes = useHoldings(id);
-  const warnings = [...(homes.data?.DataWarnings ?? []), ...(homes.data?.DowntimeWarnings ?? [])];
-  let lines = warnings.length ? [`On ${name}:`, ...warnings.map((one) => `• ${one}`)] : [];
-  if (homes.error && homes.error.status !== 404)
-    lines = [`The data on ${name} cannot be listed: ${homes.error.message}`];
-  else if (!homes.data && !homes.error) lines = [`Looking for the data on ${name}…`];
-  return lines.length ? <span class="lines">{`\n\n${lines.join("\n")}`}</span> : null;
-}

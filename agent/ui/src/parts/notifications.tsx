@@ -3,7 +3,7 @@ import { useNamespaces } from "../api/lists";
 import { useLive } from "../api/live";
 import { useRights } from "../api/session";
 import { commaList, duration } from "../format";
-import { intervalOf, intervalText } from "../model/interval";
+import { intervalOf, intervalText } from "../model/duration";
 import { Action, type Field, type Values } from "./action";
 import { Ago, Card, Empty, Loaded, Status } from "./basics";
 import "./data/data.css";

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { BACKUP_ROUTE, type BackupSettings, type BackupStatus, KEPT } from "../../api/backups";
 import { put, save } from "../../api/http";
 import { useRights } from "../../api/session";
-import { intervalOf, intervalText } from "../../model/interval";
+import { intervalOf, intervalText } from "../../model/duration";
 import { Action, Input, type Values } from "../action";
 import { showUntilSaved } from "../new_secrets";
 import { SecretInput } from "./secret_input";
