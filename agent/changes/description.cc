@@ -48,7 +48,7 @@ constexpr NamedUse kUses[] = {
     {Use::kOwnId, "id"},
     {Use::kVariable, "variable_path"},
     {Use::kKey, "key", "KV."},
-    {Use::kJob, "job_id"},
+    {Use::kJob, "job_id target_job"},
     {Use::kAlloc, "alloc_id"},
     {Use::kDeployment, "deployment_id", "Deployment."},
     {Use::kNode, "node_id node_ids"},
@@ -62,7 +62,7 @@ constexpr NamedUse kUses[] = {
      "job policy role method rule space quota pool volume volumes snapshots target token operations asks"},
     {Use::kDetail,
      "action role eligibility signal direction user port count version job_version backup_id target_node_id "
-     "target_job commit offset size"},
+     "commit offset size"},
     {Use::kMapKeys, "values"},
     {Use::kMapKeys, "meta", "NodeMeta."},
     {Use::kCommand, "cmd"},
@@ -104,6 +104,7 @@ std::vector<std::string> texts_of(const Message& message, const Field& field) {
   if (field.is_repeated()) {
     std::vector<std::string> out;
     const int count = field.cpp_type() == Field::CPPTYPE_STRING ? reflection->FieldSize(message, &field) : 0;
+    out.reserve(kMostOfList);
     for (int i = 0; i < std::min(count, kMostOfList); ++i)
       out.push_back(reflection->GetRepeatedString(message, &field, i));
     return out;

@@ -1,6 +1,7 @@
 #include "agent/changes/recorder.h"
 
 #include <format>
+#include <optional>
 
 #include "agent/changes/description.h"
 #include "agent/changes/fields.h"
@@ -33,6 +34,19 @@ std::string result_of(const endpoint::Failure& failure) {
   if (!failure.harms().empty()) return "not confirmed";
   if (may_have_been_done(failure)) return "unknown";
   return failure.http_status() == 409 ? "conflict" : std::format("failed ({})", failure.http_status());
+}
+
+// These calls bring their proof in the request.
+std::optional<std::string_view> tokenless_actor(endpoint::Method method) {
+  switch (method) {
+    case endpoint::Method::kClusterEnroll: return "a joining agent";
+    case endpoint::Method::kClusterAdminToken:
+    case endpoint::Method::kClusterLeave: return "a member's host";
+    case endpoint::Method::kACLLogin:
+    case endpoint::Method::kACLOIDCCompleteAuth:
+    case endpoint::Method::kACLExchangeOneTimeToken: return "a login";
+    default: return std::nullopt;
+  }
 }
 
 // Tasks read their secrets all the time, and nodes those of their tasks.
@@ -251,7 +265,7 @@ void Recorder::identify(Pending& pending, const endpoint::Asking& asking) {
     change.clear_actor();
     pending.draft->set_accessor_id(std::string(pending.identity->accessor()));
   } else {
-    change.set_actor(std::string(pending.identity->name()));
+    change.set_actor(std::string(tokenless_actor(pending.row.method).value_or(pending.identity->name())));
   }
 }
 

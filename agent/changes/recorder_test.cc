@@ -152,7 +152,8 @@ bool has_route(Method method) {
 
 TEST_F(RecorderTest, EachWriteOfTheMethodTableHasARecordWithoutSecrets) {
   constexpr std::string_view kChangeNothing =
-      "Job.Plan Job.Validate Job.Parse Job.Rights Folder.Plan Folder.Wait Compose.Convert Ingress.Render Rollout.Plan "
+      "Job.Plan Job.Validate Job.Parse Job.Rights Folder.Plan Folder.Wait Compose.Convert Compose.Open Ingress.Render "
+      "Rollout.Plan "
       "Rebalance.Plan Profile.Plan ACL.OIDCAuthURL Content.Write Cluster.RenewServer";
   int writes = 0;
   for (const endpoint::Row& row : endpoint::rows()) {
@@ -192,7 +193,9 @@ void find_secret_fields(const Descriptor& type, std::set<const Descriptor*>& see
 
 // A new read whose reply has a field for a secret must be listed in treatment.cc, or its field here.
 TEST(Treatment, NoOtherReadAnswersWithASecret) {
-  constexpr std::string_view kNeverFilledForUsers = "";
+  constexpr std::string_view kRedacted =
+      "Job.consul_token Job.nomad_token_id Job.vault_token Evaluation.leader_acl Node.secret_id ACLCopy.secret_part "
+      "BackupSource.password BackupSource.ticket CSIVolume.secrets CSISnapshot.secrets";
   std::set<const Descriptor*> seen;
   for (const endpoint::Row& row : endpoint::rows()) {
     if (!has_route(row.method) || row.kind != endpoint::Kind::kRead || treatment_of(row.method) == Treatment::kSecret)
@@ -200,8 +203,7 @@ TEST(Treatment, NoOtherReadAnswersWithASecret) {
 
     std::set<std::string> found;
     find_secret_fields(*endpoint::new_reply(row.method)->GetDescriptor(), seen, found);
-    for (const std::string& field : found)
-      EXPECT_TRUE(is_among(kNeverFilledForUsers, field)) << row.name << " " << field;
+    for (const std::string& field : found) EXPECT_TRUE(is_among(kRedacted, field)) << row.name << " " << field;
   }
 }
 

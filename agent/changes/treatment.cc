@@ -15,20 +15,11 @@ using endpoint::Method;
 
 // Writes by their verb, which change nothing.
 constexpr Method kPlans[] = {
-    Method::kJobPlan,
-    Method::kJobValidate,
-    Method::kJobParse,
-    Method::kJobRights,
-    Method::kFolderPlan,
-    Method::kFolderWait,
-    Method::kComposeConvert,
-    Method::kIngressRender,
-    Method::kRolloutPlan,
-    Method::kRebalancePlan,
-    Method::kProfilePlan,
-    Method::kACLOIDCAuthURL,
+    Method::kJobPlan,      Method::kJobValidate,        Method::kJobParse,       Method::kJobRights,
+    Method::kFolderPlan,   Method::kFolderWait,         Method::kComposeConvert, Method::kIngressRender,
+    Method::kRolloutPlan,  Method::kRebalancePlan,      Method::kProfilePlan,    Method::kACLOIDCAuthURL,
     Method::kContentWrite,  // Content.Commit makes the change.
-    Method::kClusterRenewServer,
+    Method::kComposeOpen,  Method::kClusterRenewServer,
 };
 
 constexpr Method kSecretReads[] = {
@@ -98,6 +89,7 @@ bool is_routine(Method method, const endpoint::Message& request, const endpoint:
     case Method::kAllocationsPortForward: return is_given(request, "check");
     case Method::kClusterSetSettings: return is_given(request, "plan") && !is_given(request, "values");
     case Method::kBackupSetup: return is_given(request, "plan") && !is_given(request, "settings");
+    case Method::kBackupRestore: return is_given(request, "plan_job") && !is_given(request, "target_job");
     case Method::kSnapshotScheduleSet: return is_given(request, "plan") && !is_given(request, "schedule");
     case Method::kClusterLeave:
     case Method::kNodeMetaApplyMany:

@@ -79,7 +79,7 @@ class ServerLog final : public ChangeLog {
     });
   }
 
-  void name(schema::ChangeDraft& draft) override { name_ids(core_.store.snapshot(), draft); }
+  void name(schema::ChangeDraft& draft) override { names_.fill_in(core_.store.snapshot(), draft); }
   void add(schema::ChangeDraft draft) override { keep(shelf_of(draft), *draft.mutable_change()); }
   bool settles_at_once() const override { return writer_.writes_at_once(); }
   io::Task<void> settle() override { return writer_.settle(io::Deadline::in(core_.loop, kSettleLimit)); }
@@ -124,7 +124,7 @@ class ServerLog final : public ChangeLog {
     STEPPE_CO_TRY(const state::NodeView node, server::node_of_request(snapshot, report.node_id(), report.secret_id()));
     for (const schema::ChangeDraft& sent : report.drafts()) {
       schema::ChangeDraft draft = bounded_draft(sent, node);
-      name_ids(snapshot, draft);
+      names_.fill_in(snapshot, draft);
       keep(draft.change().kind() == "refusal" ? Shelf::kRefusals : Shelf::kNodes, *draft.mutable_change());
     }
 
@@ -155,6 +155,7 @@ class ServerLog final : public ChangeLog {
 
   const Parts parts_;
   server::Core& core_ = parts_.core;
+  Names names_;
   Journal journal_{core_.loop, parts_.directory, core_.rng};
   Writer writer_{core_.loop, journal_};
   Mirror mirror_{core_, parts_.pool, journal_};

@@ -46,11 +46,22 @@ void name_object(const state::Snapshot& snapshot, const std::string& id, schema:
 
 }  // namespace
 
-void name_ids(const state::Snapshot& snapshot, schema::ChangeDraft& draft) {
+const std::string& Names::name_of_token(const state::Snapshot& snapshot, const std::string& accessor) {
+  const uint64_t index = snapshot.item_index(tables::kAclTokens);
+  if (accessor == accessor_ && index == tokens_index_) return name_;
+
+  const schema::ACLToken token = tables::kAclTokens.find(snapshot, accessor).value_or(schema::ACLToken());
+  name_ = clipped(token.login().empty() ? token.name() : token.login());
+  accessor_ = accessor;
+  tokens_index_ = index;
+  return name_;
+}
+
+void Names::fill_in(const state::Snapshot& snapshot, schema::ChangeDraft& draft) {
   schema::Change& change = *draft.mutable_change();
   if (!draft.accessor_id().empty()) {
-    const auto token = tables::kAclTokens.find(snapshot, draft.accessor_id());
-    if (token) change.set_actor(clipped(token->login().empty() ? token->name() : token->login()));
+    const std::string& name = name_of_token(snapshot, draft.accessor_id());
+    if (!name.empty()) change.set_actor(name);
     change.set_token(first_digits(draft.accessor_id()));
   }
 

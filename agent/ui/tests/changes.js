@@ -7,9 +7,11 @@ const browser = await launch();
 
 async function signedIn(token) {
   const { page } = await openPage(browser, { ignoreHTTPSErrors: true });
-  await page.goto(`${agent}/ui/changes`);
+  await page.goto(`${agent}/ui/settings/tokens`);
   await page.locator("input[type=password]").fill(token);
   await person(page).press("Sign in");
+  await page.locator("input[type=password]").waitFor({ state: "detached" });
+  await person(page).follow("Changes");
   return page;
 }
 

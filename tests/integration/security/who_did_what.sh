@@ -20,7 +20,7 @@ records() {
     jq -r '.[] | [.Kind, .Actor, .Address, .Action, .Namespace, .Object, .Result, .Detail] | join("|")'
 }
 as() { NOMAD_TOKEN=$1 "${@:2}"; }
-at() { NOMAD_ADDR=https://${address[$1]}:4646 "${@:2}"; }
+at() { NOMAD_ADDR=https://${address[$1]}:4646 NOMAD_TLS_SERVER_NAME=${address[$1]} "${@:2}"; }
 new_token() { api acl/token -d "$1" | jq -r .SecretID; }
 planted=PLANTED-s3cret
 
@@ -99,12 +99,12 @@ expect "a flood leaves few records" test "$(records -object flood/ | wc -l)" -le
 # The power of the server that was asked goes right after its answer.
 must as "$second" at s3 steppe var put last/words a=b
 power_off s3
-until_text "the dead node's condition begins" '^condition\|.*\|node s3\|began' records -kind condition
+until_text "a condition begins" '^condition\|.*\|quorum-at-risk\|.*\|began\|Server s3 is unreachable' records -kind condition
 expect_text "the answer names the gap" 'Records of the server s3.* may be missing' steppe log changes
 exits "and has its own status" 2 steppe log changes
 power_on s3
 until_text "the record has outlasted the power cut" 'Variables.Apply\|default\|last/words\|done' records
-until_text "the condition's end is recorded" '^condition\|.*\|node s3\|recovered' records -kind condition
+until_text "the condition's end is recorded" '^condition\|.*\|quorum-at-risk\|.*\|recovered' records -kind condition
 
 # The server that made most records dies for good, and a new one gets them from the others.
 power_off s1
