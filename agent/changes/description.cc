@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <map>
 
 #include "agent/changes/fields.h"
 #include "agent/endpoint/dispatcher.h"
@@ -10,6 +11,7 @@
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/folders.pb.h"
 #include "agent/schema/hosts.pb.h"
+#include "agent/schema/operating.pb.h"
 #include "init/base/text.h"
 
 namespace steppe::changes {
@@ -34,7 +36,7 @@ enum class Use : uint8_t {
   kHolder,   // a message that has the object's name
   kDetail,   // "name=value"
   kSwitch,   // its name
-  kMapKeys,  // "name=key,key"
+  kMapKeys,  // parts of the object
   kCommand,  // the program, without arguments
 };
 
@@ -63,7 +65,6 @@ constexpr NamedUse kUses[] = {
     {Use::kDetail,
      "action role eligibility signal direction user port count version job_version backup_id target_node_id "
      "commit offset size"},
-    {Use::kMapKeys, "values"},
     {Use::kMapKeys, "meta", "NodeMeta."},
     {Use::kCommand, "cmd"},
 };
@@ -129,10 +130,7 @@ std::vector<const Message*> messages_of(const Message& message, const Field& fie
   return out;
 }
 
-void add_name(schema::Change& change, std::string_view name) {
-  const bool is_new = change.object().empty() || !std::ranges::contains(split(change.object(), ' '), name);
-  if (is_new) add_word(*change.mutable_object(), name);
-}
+void add_name(schema::Change& change, std::string_view name) { add_word(*change.mutable_object(), name); }
 
 void add_variable(schema::Change& change, std::string_view prefix, const std::string& path) {
   add_name(change, path);
@@ -189,6 +187,27 @@ void add_field(const Message& request, const Field& field, Use use, schema::Chan
   }
 }
 
+std::string drain_in_words(const schema::NodeUpdateDrainRequest& request) {
+  if (!request.has_drain_spec()) return "disable";
+
+  const Duration deadline(request.drain_spec().deadline());
+  if (deadline < Duration::zero()) return "force";
+  return deadline == Duration::zero() ? "no deadline" : "deadline=" + format_duration(deadline);
+}
+
+// What these calls set is a switch, a number or a duration, and so no secret.
+void add_settings(endpoint::Method method, const Message& request, std::string& detail) {
+  if (method == endpoint::Method::kNodeUpdateDrain) {
+    add_word(detail, drain_in_words(static_cast<const schema::NodeUpdateDrainRequest&>(request)));
+  } else if (method == endpoint::Method::kClusterSetSettings) {
+    const auto& values = static_cast<const schema::ClusterSettingsRequest&>(request).values();
+    for (const auto& [name, value] : std::map<std::string, std::string>(values.begin(), values.end())) {
+      const bool is_plain = value == "on" || value == "off" || parse_uint(value).ok();
+      add_word(detail, is_plain ? std::format("{}={}", name, value) : name);
+    }
+  }
+}
+
 std::string namespace_of(const endpoint::Row& row, const Message& request) {
   if (row.name.starts_with("KV.") || row.name.starts_with("Session.")) return "default";
 
@@ -230,6 +249,7 @@ std::string clipped(std::string_view text) {
 
 void add_word(std::string& text, std::string_view word) {
   if (word.empty() || text.size() >= kLongestText) return;
+  if (!text.empty() && std::format(" {} ", text).contains(std::format(" {} ", word))) return;
 
   if (!text.empty()) text += ' ';
   text += clipped(word);
@@ -249,8 +269,7 @@ void describe_request(const endpoint::Row& row, const Message& request, schema::
 
   // The empty prefix is that of all keys.
   if (row.name.starts_with("KV.") && change.variables().empty()) change.add_variables("kv:");
-  if (row.method == endpoint::Method::kNodeUpdateDrain && !is_given(request, "drain_spec"))
-    add_word(*change.mutable_detail(), "disable");
+  add_settings(row.method, request, *change.mutable_detail());
 }
 
 bool describe_reply(const Message& reply, schema::ChangeDraft& draft) {
@@ -270,6 +289,7 @@ bool describe_reply(const Message& reply, schema::ChangeDraft& draft) {
     add_name(change, static_cast<const schema::JoinTokenReply&>(reply).record().id());
   } else if (type == schema::AdminTokenReply::descriptor()) {
     add_name(change, static_cast<const schema::AdminTokenReply&>(reply).accessor_id().substr(0, kShortId));
+    add_word(*change.mutable_detail(), "type=management");
   } else if (type->name() == "JobDispatchReply") {
     add_name(change, endpoint::text_field(reply, "dispatched_job_id"));
   }

@@ -13,7 +13,7 @@ namespace steppe::changes {
 
 // Valid UTF-8 of a bounded length, on one line.
 std::string clipped(std::string_view text);
-// Adds a word to a text that has spaces between its words.
+// Adds a word to a text that has spaces between its words, unless the text has it.
 void add_word(std::string& text, std::string_view word);
 
 // Sets action, namespace, object and detail, and the ids that servers know names for.

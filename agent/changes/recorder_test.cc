@@ -11,6 +11,7 @@
 #include "agent/changes/treatment.h"
 #include "agent/endpoint/route.h"
 #include "agent/schema/codec.h"
+#include "agent/schema/operating.pb.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 #include "init/io/scope.h"
@@ -252,6 +253,18 @@ TEST_F(RecorderTest, TheResultIsWhatTheCallerGot) {
   schema::VariableWriteRequest renewal;
   renewal.add_lock_operations("lock-renew");
   EXPECT_TRUE(ask(Method::kVariablesApply, renewal).empty());
+}
+
+TEST_F(RecorderTest, ARecordSaysWhatWasSet) {
+  schema::ClusterSettingsRequest settings;
+  (*settings.mutable_values())["pin-images"] = "off";
+  (*settings.mutable_values())["kept-pulls"] = "512";
+  EXPECT_EQ(ask(Method::kClusterSetSettings, settings).at(0).change().detail(), "kept-pulls=512 pin-images=off");
+
+  schema::NodeUpdateDrainRequest drain;
+  EXPECT_EQ(ask(Method::kNodeUpdateDrain, drain).at(0).change().detail(), "disable");
+  drain.mutable_drain_spec()->set_deadline(-1);
+  EXPECT_EQ(ask(Method::kNodeUpdateDrain, drain).at(0).change().detail(), "force");
 }
 
 TEST_F(RecorderTest, RepeatsAreCountedAndAFloodIsBounded) {

@@ -4,6 +4,7 @@
 #include "agent/schema/acl.pb.h"
 #include "agent/schema/volumes.pb.h"
 #include "agent/state/tables/tables.h"
+#include "init/base/text.h"
 
 namespace steppe::changes {
 namespace {
@@ -14,7 +15,7 @@ void put_first(schema::Change& change, std::string_view name, std::string_view i
   std::string object;
   add_word(object, name);
   add_word(object, id);
-  if (change.object() != name) add_word(object, change.object());
+  for (const std::string_view word : split(change.object(), ' ')) add_word(object, word);
   change.set_object(std::move(object));
 }
 
