@@ -275,6 +275,13 @@ Setback setback_of(const AllocView& alloc, const state::NodeView& node) {
     setback.lacked_servers = waits_for_servers(*event);
   }
 
+  // A task starts as soon as the link is back, and so may run before the servers hear that it has missed its deadline.
+  const auto has_crashed = [](const auto& task) { return task.second.failed() || task.second.restarts() > 0; };
+  if (std::ranges::none_of(whole.task_states(), has_crashed)) {
+    for (const auto& [name, task] : whole.task_states())
+      setback.lacked_servers = setback.lacked_servers || std::ranges::any_of(task.events(), waits_for_servers);
+  }
+
   // The error of a child process arrives without its errno.
   if (!state::node_attribute(node, model::kDiskFullAttribute).empty() || setback.message.contains("No space left"))
     setback.kind = schema::DeviceFailure::NO_ROOM;

@@ -137,7 +137,7 @@ class FleetRun {
   }
 
   void set_link(const SimNode& node, SimDevice& device, bool online) {
-    device.online = online;
+    device.set_online(online);
     for (const auto& server : world_.servers) {
       if (!online) world_.network.cut_both(node.ip(), server->ip());
       else world_.network.mend(node.ip(), server->ip());

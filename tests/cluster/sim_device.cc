@@ -74,6 +74,14 @@ std::optional<SimDevice::Exit> SimDevice::task_begins(const drivers::TaskConfig&
   return std::nullopt;
 }
 
+// A task that waits this long for its template misses its deadline, and its allocation is unhealthy when it starts.
+void SimDevice::set_online(bool is_online) {
+  constexpr Duration kHealthyDeadline = std::chrono::minutes(5);
+  if (online && !is_online) offline_since_ = loop_.now();
+  if (!online && is_online && loop_.now() - offline_since_ >= kHealthyDeadline) is_recovering_ = true;
+  online = is_online;
+}
+
 void SimDevice::set_broker_away(bool is_away) {
   broker_is_away_ = is_away;
   is_recovering_ = true;

@@ -40,6 +40,7 @@ class SimDevice final : public client::ArtifactFetcher {
   // Gives nothing if the task works until it is stopped, or until this calls `crash`.
   std::optional<Exit> task_begins(const drivers::TaskConfig& config, std::function<void()> crash);
   void set_broker_away(bool is_away);
+  void set_online(bool is_online);
   void task_is_stopped(const std::string& id);
   void task_ends(const std::string& id);
 
@@ -72,6 +73,7 @@ class SimDevice final : public client::ArtifactFetcher {
   Stock stock_;
   std::set<std::string> started_;
   bool broker_is_away_ = false;
+  MonoTime offline_since_;
   bool is_recovering_ = false;  // from an outage, until a task has worked long enough for its verdict
   std::map<std::string, Stock> stock_at_stop_;  // by part, from a working task's stop until the next start
 };
