@@ -340,10 +340,11 @@ TEST_F(CommandTest, WritesVariablesFromWordsAndFiles) {
   std::fclose(file);
   answers_ = {{"PUT /v1/var/app/one", R"({"Path":"app/one","ModifyIndex":7,"Items":{"k":"v"}})"}, {"PUT /v1/var/app/two", R"({"Path":"app/two","ModifyIndex":8})"},
               {"GET /v1/var/app/one", R"({"Path":"app/one","Items":{"k":"v"}})"}};
+  // After the write it asks who holds an old value.
   EXPECT_EQ(run({"var", "put", "-out=none", "app/one", "k=v", "gone="}), 0);
-  EXPECT_EQ(bodies_.back(), R"({"Namespace":"","Path":"app/one","Items":{"k":"v"}})");
+  EXPECT_EQ(bodies_.end()[-2], R"({"Namespace":"","Path":"app/one","Items":{"k":"v"}})");
   EXPECT_EQ(run({"var", "put", "-out=none", "@" + path, "k=w"}), 0);
-  EXPECT_EQ(bodies_.back(), R"({"Namespace":"","Path":"app/two","Items":{"k":"w","port":"80"}})");
+  EXPECT_EQ(bodies_.end()[-2], R"({"Namespace":"","Path":"app/two","Items":{"k":"w","port":"80"}})");
   EXPECT_EQ(run({"var", "get", "-item", "k", "app/one"}), 0);
   EXPECT_EQ(said(), "Created variable \"app/one\" with modify index 7\nCreated variable \"app/two\" with modify index 8\nv");
   EXPECT_EQ(run({"var", "put", "app/one", "k"}), 1);

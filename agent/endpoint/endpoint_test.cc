@@ -94,7 +94,7 @@ TEST(TableTest, OpenRowsAreTheListedOnes) {
                                              "Variables.Watch", "Variables.Apply", "Variables.Delete", "Search.PrefixSearch",
                                              "Search.FuzzySearch", "Event.Stream", "NodePool.List", "ServiceRegistration.List",
                                              "ServiceRegistration.GetService", "Catalog.Read", "Connect.Sign", "KV.Read", "KV.Write",
-                                             "KV.Transact", "Session.Read", "Session.Apply"};
+                                             "KV.Transact", "Session.Read", "Session.Apply", "Variables.Readers"};
   const std::set<std::string_view> logins = {"ACL.Bootstrap", "ACL.ListAuthMethods", "ACL.Login", "ACL.ExchangeOneTimeToken", "ACL.OIDCAuthURL", "ACL.OIDCCompleteAuth",
                                              "Cluster.Authority", "Cluster.Enroll", "Cluster.RenewServer", "Cluster.Leave", "Cluster.AdminToken"};
   for (const Row& row : rows()) EXPECT_EQ(row.any_of.empty(), open.contains(row.name) || logins.contains(row.name) || judged.contains(row.name)) << row.name;

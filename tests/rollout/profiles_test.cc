@@ -208,7 +208,7 @@ TEST(Profiles, AMachineWhoseOwnDocumentAwaitsARebootHoldsNobodyUp) {
   ProfileRack rack(9);
   ASSERT_TRUE(machine::apply_on_trial(rack.folder / "root-1/", "version = 1\n", {.needs_reboot = true}).ok());
   rack.apply(live_setting("one"));
-  EXPECT_TRUE(rack.settle().machines(0).reason().contains("steppe machine reboot -node"));
+  EXPECT_TRUE(rack.settle().machines(0).reason().contains("reboot the machine"));
   EXPECT_EQ(rack.status().rollout().status_description(), "4 done, 1 skipped");
 
   rack.machines[0]->power_off(cluster::End::kKilled, 5s);
