@@ -21,7 +21,10 @@ async function refuses(fields, problem) {
 await page.goto(`${agent}/ui/jobs`);
 await see("No jobs yet");
 const links = await menu.getByRole("link").allTextContents();
-assert.equal(links.join(" "), "Overview Health Logs Jobs Services HTTPS Volumes Variables Nodes Servers Backups");
+assert.equal(
+  links.join(" "),
+  "Overview Health Logs Changes Jobs Services HTTPS Volumes Variables Nodes Servers Backups",
+);
 await press("More");
 await menu.getByRole("group", { name: "Machines" }).getByText("Rollouts").waitFor();
 
