@@ -14,6 +14,12 @@ tries=60 example getting-started 'node status' ''
 # The page shows the job on s1.
 close_node c1
 example getting-started 'hello.nomad.hcl' ''
+example rack 'service info' '' 10.0.0.1 "${address[s1]}"
+sed -i 's/Hello from/Greetings from/' hello.nomad.hcl
+example rack 'job plan' 'Greetings' '# exits' '|| [ $? = 1 ] #'
+until_text "the new version answers" '^Greetings' curl -sS -m 5 "http://${address[s1]}:8000"
+must steppe job revert hello 0
+until_text "and after a revert the first" '^Hello' curl -sS -m 5 "http://${address[s1]}:8000"
 must steppe job stop hello
 open_node c1
 
@@ -44,6 +50,8 @@ example reference-security 'keyring generate' '' OLD_KEY "$(query agent/keyring/
 example reference-joining 'token create' '' 'revoke ID' "revoke $(steppe cluster token list | awk 'NR == 2 {print $1}')"
 steppe cluster ca show >steppe-ca.crt
 example access 'log changes' 'Time +Actor|No records'
+host=c1 token=$NOMAD_TOKEN example rack 'context add' 's1 .* ready' 10.0.0.1 "${address[s1]}"
+host=c1 token=$NOMAD_TOKEN example rigs 'context add' '' 10.0.0.1 "${address[s1]}"
 host=c1 token=$NOMAD_TOKEN example access 'context add' home 10.0.0.1 "${address[s1]}"
 example access 'context env' 'env:NOMAD_ADDR' 'ssh root@HOST' sudo '| Out-String | Invoke-Expression' ''
 

@@ -85,21 +85,25 @@ expect "the policy for keys is accepted" steppe acl policy apply -namespace defa
 echo note >notes.txt
 example reference-volumes 'nomad/jobs/files' '' -apr1 '-apr1 sesame' '-u ann' '-u ann:sesame' NODE "${address[s1]}"
 example reference-devices 'gpu-profiles' ''
-example devices 'miner.nomad.hcl' Evaluation 'job run' 'job run -detach' IMAGE busybox
-example devices 'chat.nomad.hcl' 'validation successful' 'job run' 'job validate' # devices/device_chat.sh runs it
+example rigs 'miner.nomad.hcl' Evaluation 'job run' 'job run -detach' IMAGE busybox
+example rigs 'count=1 chat' 'validation successful' 'job run' 'job validate' # devices/device_chat.sh runs it
+example rigs '-var model=' 'validation successful' 'job run' 'job validate'
 example reference-configuration 'pause-eval-broker' '' 'eval delete' 'eval delete -yes'
 
 add_host c1
 example edge 'token create' steppe1-client cluster.example.org "${address[s1]}"
 enroll c1 join "$(grep -o 'steppe1-client-[^ "]*' example.out | head -n 1)"
 await node_is c1 ready
-example edge 'sensor.nomad.hcl' '' 5d1c "$(node_id c1)"
+example edge 'sensor.nomad.hcl' '' pump-4 c1
 await runs_on sensor c1
 example edge 'node status' '' pump-4 c1
 until_text "the sensor is healthy" 'c1 .* current' steppe job devices sensor
 example edge 'job hold' '' pump-4 c1
+block edge 'steppe.https=' | sed '/^ *provider = /r /dev/stdin' sensor.nomad.hcl >named-sensor.hcl
+must grep -q steppe.https named-sensor.hcl
+expect "the sensor takes the tag with its device's name" steppe job validate named-sensor.hcl
 must steppe node pool apply - <<<'node_pool "rigs" {}'
-example edge 'rig.nomad.hcl' Evaluation YOUR-MINER busybox
+example rigs 'rig.nomad.hcl' Evaluation YOUR-MINER busybox
 example edge 'address add' 'learn this address' cluster.example.net "${address[s1]}"
 example edge 'port-forward' 200 'pump-4 sensor 8080:http' \
   "s1 $(query "allocation/$web" .JobID) 8081:http & curl -I 127.0.0.1:8081"
@@ -113,5 +117,5 @@ NOMAD_ALLOC_DIR=. example reference-updates 'flock' 'mixing a batch' ./mix 'cat 
 . /src/tests/integration/lib/rig.sh
 for bus in 1 2; do nvidia_card $bus 'RTX 3080' 10240; done
 agent_settings=$(devices_plugin) join_hosts c2
-tries=60 example devices 'node status' '' rig-7 c2
+tries=60 example rigs 'node status' '' rig-7 c2
 end_test
