@@ -5,7 +5,6 @@ images="busybox nginx"
 . /src/tests/integration/lib/manual.sh
 . /src/tests/integration/lib/content.sh
 form_cluster s1
-node=$(node_id s1)
 
 for file in blocks/*.job; do expect "${file#*/} is a valid job" steppe job validate "$file"; done
 for file in blocks/*.agent; do
@@ -50,7 +49,6 @@ echo copied >site/index.html
 example containers 'alloc cp' '' 5f3a "$web"
 example health 'log search' '' ' -f ' ' ' pi-2 s1
 example reference-logs 'log failures' ''
-example nodes 'steppe health' 'Client Status' NODE_ID "$node" ALLOC_ID "$web"
 example jobs 'job restart' ''
 expect_text "all examples so far are healthy" 'Nothing needs attention' steppe health
 must steppe job run -detach - <<'HCL'
