@@ -66,11 +66,6 @@ void Courier::describe(schema::NotificationTarget& out) const {
   out.set_last_error(last_error_);
 }
 
-void Courier::note_test(const Result<>& sent) {
-  last_error_ = sent.ok() ? "" : sent.error().message();
-  if (sent.ok()) last_success_ = core_.loop.wall();
-}
-
 uint64_t Courier::target_index() const {
   return tables::kNotificationTargets.row_index(core_.store.snapshot(), target_.name());
 }
@@ -120,7 +115,7 @@ io::Task<Result<>> Courier::deliver(schema::Notification message, std::stop_toke
   post.on_retry_after = [this](Duration pause) { asked_pause_ = pause; };
   STEPPE_CO_TRY_VOID(co_await send_(std::move(post), std::move(stop)));
 
-  last_success_ = core_.loop.wall();
+  last_success_ = last_attempt_ = core_.loop.wall();
   last_error_.clear();
   co_await note_delivery(core_, target_.name(), "");
   co_await note_reached(core_, target_.name(), index_);
@@ -181,6 +176,7 @@ io::Task<void> Courier::run(std::stop_token stop) {
         backoff.reset();
       } else if (!stop.stop_requested()) {
         last_error_ = done.error().message();
+        last_attempt_ = core_.loop.wall();
         retry_at = core_.loop.now() + std::max(backoff.next(), std::exchange(asked_pause_, {}));
         if (is_current()) co_await note_delivery(core_, target_.name(), last_error_);
         if (backoff.failures() == 1 || backoff.worth_logging())

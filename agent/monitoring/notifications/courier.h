@@ -29,8 +29,8 @@ class Courier {
   // Returns when the target is changed or deleted, or this server no longer leads.
   io::Task<void> run(std::stop_token stop);
   void describe(schema::NotificationTarget& out) const;
-  // Makes describe() tell of a test message, until the next delivery.
-  void note_test(const Result<>& sent);
+  uint64_t index() const { return index_; }  // of the target's row
+  WallTime last_attempt() const { return last_attempt_; }
 
   // A restore turns the stored set back, but not what the target has been told. remember() comes before run().
   const conditions::ConditionMap& announced() const { return announced_; }
@@ -60,7 +60,7 @@ class Courier {
   bool stored_ = true;
   MonoTime repeat_at_;
   Duration asked_pause_{};  // by the receiver's last refusal
-  WallTime last_success_;
+  WallTime last_success_, last_attempt_;
   std::string last_error_;
 };
 

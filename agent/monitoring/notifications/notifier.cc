@@ -1,5 +1,6 @@
 #include "agent/monitoring/notifications/notifier.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/endpoint/edit_conflict.h"
@@ -44,14 +45,28 @@ void Notifier::add_methods(endpoint::Dispatcher& dispatcher) {
   methods.add<Method::kNotificationTest>(&Notifier::test);
 }
 
+void Notifier::describe_deliveries(const state::Snapshot& snapshot, schema::NotificationTarget& target) const {
+  const uint64_t index = tables::kNotificationTargets.row_index(snapshot, target.name());
+  WallTime last_attempt;
+  const auto courier = couriers_.find(target.name());
+  if (courier != couriers_.end() && courier->second->index() == index) {
+    courier->second->describe(target);
+    last_attempt = courier->second->last_attempt();
+  }
+
+  const auto test = tests_.find(target.name());
+  if (test == tests_.end() || test->second.target_index != index) return;
+  if (test->second.at >= last_attempt) target.set_last_error(test->second.error);
+  if (test->second.error.empty()) target.set_last_success(std::max(target.last_success(), test->second.at.unix_ns));
+}
+
 Notifier::Done Notifier::list(const schema::EmptyRequest&, const endpoint::Call&,
                               schema::NotificationListReply& reply) {
   const state::Snapshot snapshot = core_.store.snapshot();
   server::set_meta(core_, snapshot.index(), reply.mutable_meta());
 
   for (schema::NotificationTarget& target : stored_targets(snapshot)) {
-    if (const auto courier = couriers_.find(target.name()); courier != couriers_.end())
-      courier->second->describe(target);
+    describe_deliveries(snapshot, target);
     *reply.add_targets() = std::move(target);
   }
   co_return Outcome<>();
@@ -102,6 +117,7 @@ Notifier::Done Notifier::remove(const schema::NotificationRequest& request, cons
                          .erase(tables::kClusterFacts, reached_row(request.name()))
                          .commit(core_, *reply.mutable_meta()));
 
+  tests_.erase(request.name());
   co_await note_delivery(core_, request.name(), "");
 
   const conditions::ConditionMap nothing;
@@ -116,10 +132,8 @@ Notifier::Done Notifier::test(const schema::NotificationRequest& request, const 
   STEPPE_CO_TRY(Post post, compose(target, test_message(core_.settings.region, now), now));
 
   const Result<> sent = co_await send_(std::move(post), call.deadline().stop);
-  const auto courier = couriers_.find(request.name());
-  if (courier != couriers_.end() &&
-      tables::kNotificationTargets.row_index(core_.store.snapshot(), request.name()) == index)
-    courier->second->note_test(sent);
+  if (tables::kNotificationTargets.row_index(core_.store.snapshot(), request.name()) == index)
+    tests_[request.name()] = {index, core_.loop.wall(), sent.ok() ? "" : sent.error().message()};
   if (!sent.ok())
     co_return endpoint::Failure(500, Code::kIo, "the message was not delivered: " + sent.error().message());
 
@@ -138,6 +152,7 @@ io::Task<void> Notifier::serve_target(std::string name, std::stop_token stop) {
 }
 
 Notifier::Done Notifier::start_couriers(server::DutyPass& pass) {
+  if (pass.changes.is_full) tests_.clear();
   if (!monitor_.ready()) co_return Outcome<>();
 
   for (const schema::NotificationTarget& target : stored_targets(core_.store.snapshot())) {

@@ -26,6 +26,7 @@ class Notifier {
   Done apply(const schema::NotificationRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
   Done remove(const schema::NotificationRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
   Done test(const schema::NotificationRequest& request, const endpoint::Call& call, schema::GenericReply& reply);
+  void describe_deliveries(const state::Snapshot& snapshot, schema::NotificationTarget& target) const;
   io::Task<void> serve_target(std::string name, std::stop_token stop);
   Done start_couriers(server::DutyPass& pass);
 
@@ -33,6 +34,14 @@ class Notifier {
   conditions::Monitor& monitor_;
   const Sender send_;
   std::map<std::string, std::unique_ptr<Courier>> couriers_;  // by the target's name
+
+  // A target's last test message in this term. A target that was just set has no courier yet.
+  struct Test {
+    uint64_t target_index = 0;
+    WallTime at;
+    std::string error;
+  };
+  std::map<std::string, Test> tests_;
 
   // What each target was told, until its next courier. A restore ends the couriers before it turns their rows back.
   struct Told {

@@ -92,6 +92,32 @@ TEST_F(Notifications, ADeadReceiverIsTriedLessOftenAndThenToldOnce) {
   EXPECT_EQ(bodies, std::vector<std::string>{"shop"});
 }
 
+TEST_F(Notifications, AFailedTestShowsFromTheStartUntilADeliveryOrAnEdit) {
+  const auto last_error = [&] { return cluster.call<Method::kNotificationList>({}).targets(0).last_error(); };
+  const auto fail_test = [&] {
+    refuses = true;
+    EXPECT_EQ(cluster.failure<Method::kNotificationTest>(target_request("{}")).http_status(), 500);
+    refuses = false;
+  };
+  pass(3s);
+
+  set_target("{}");
+  fail_test();
+  EXPECT_EQ(last_error(), "refused");
+  pass(10s);
+  EXPECT_EQ(last_error(), "refused");
+
+  set_target(R"({"Target":{"Severity":"info"}})");
+  EXPECT_EQ(last_error(), "");
+  fail_test();
+  pass(10s);
+  EXPECT_EQ(last_error(), "refused");
+
+  report_check(shop, "critical");
+  pass(3s);
+  EXPECT_EQ(last_error(), "");
+}
+
 TEST_F(Notifications, ARefusingTargetGetsItsPauseAndIsAConditionAcrossElections) {
   refuses = true;
   retry_after = 100s;
