@@ -118,7 +118,8 @@ class Recorder::RecordingCaller final : public endpoint::Caller {
   // No coroutine: the long polls of nodes hold no frame here.
   Reply call(endpoint::Method method, const endpoint::Message& request, CallContext context) override {
     if (needs_no_record(method, context)) return inner_.call(method, request, std::move(context));
-    if (context.home != &recorder_.loop_) return call_from_afar(method, request, std::move(context));
+    if (context.home != &recorder_.loop_)
+      return endpoint::call_on(recorder_.loop_, *this, method, request, std::move(context));
     if (!is_in_charge()) return inner_.call(method, request, std::move(context));
     return record_call(method, request, std::move(context));
   }
@@ -146,18 +147,6 @@ class Recorder::RecordingCaller final : public endpoint::Caller {
   }
 
   bool is_in_charge() const { return when_ == When::kAlways || recorder_.serves_(); }
-
-  Reply call_from_afar(endpoint::Method method, const endpoint::Message& request, CallContext context) {
-    io::Loop& home = *context.home;
-    const endpoint::StopBridge stop(context.deadline.stop, recorder_.loop_);
-    context.home = &recorder_.loop_;
-    context.deadline.stop = stop.token();
-
-    co_await io::MoveTo{recorder_.loop_};
-    auto reply = co_await call(method, request, std::move(context));
-    co_await io::MoveTo{home};
-    co_return reply;
-  }
 
   Reply record_call(endpoint::Method method, const endpoint::Message& request, CallContext context) {
     Pending pending = recorder_.begin(method, request, context);

@@ -54,6 +54,19 @@ class DistantStream final : public Stream {
 
 }  // namespace
 
+io::Task<Outcome<std::unique_ptr<Message>>> call_on(io::Loop& there, Caller& caller, Method method,
+                                                    const Message& request, CallContext context) {
+  io::Loop& home = *context.home;
+  const StopBridge stop(context.deadline.stop, there);
+  context.home = &there;
+  context.deadline.stop = stop.token();
+
+  co_await io::MoveTo{there};
+  auto reply = co_await caller.call(method, request, std::move(context));
+  co_await io::MoveTo{home};
+  co_return reply;
+}
+
 io::Task<Outcome<std::unique_ptr<Stream>>> open_on(io::Loop& there, Caller& caller, Method method,
                                                    const Message& request, CallContext context) {
   auto stream = std::make_unique<DistantStream>(*context.home, there, context.deadline.stop);

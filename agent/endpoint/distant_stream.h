@@ -22,6 +22,10 @@ class StopBridge {
   const std::stop_callback<std::function<void()>> relay_;
 };
 
+// Makes a call on the loop `there`, for a caller whose home is another. `caller` and both loops outlive the call.
+io::Task<Outcome<std::unique_ptr<Message>>> call_on(io::Loop& there, Caller& caller, Method method,
+                                                    const Message& request, CallContext context);
+
 // Opens a stream on the loop `there`, for a caller whose home is another. Each use of the stream goes there and back.
 // `caller` and both loops outlive the stream.
 io::Task<Outcome<std::unique_ptr<Stream>>> open_on(io::Loop& there, Caller& caller, Method method,

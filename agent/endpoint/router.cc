@@ -105,19 +105,7 @@ io::Task<Outcome<std::unique_ptr<Message>>> Router::call(Method method, const Me
   if (stays_here(row(method), request) || row(method).place == Place::kPeer)
     return here_.call(method, request, std::move(context));
   if (context.home == &loop_) return route(method, request, std::move(context));
-  return route_from_afar(method, request, std::move(context));
-}
-
-Router::Reply Router::route_from_afar(Method method, const Message& request, CallContext context) {
-  io::Loop& home = *context.home;
-  const StopBridge stop(context.deadline.stop, loop_);
-  context.home = &loop_;
-  context.deadline.stop = stop.token();
-
-  co_await io::MoveTo{loop_};
-  auto reply = co_await route(method, request, std::move(context));
-  co_await io::MoveTo{home};
-  co_return reply;
+  return call_on(loop_, *this, method, request, std::move(context));
 }
 
 // No coroutine: a long poll holds only the frame of the way that it takes.
@@ -194,7 +182,7 @@ Router::Reply Router::call_node(Method method, const Message& request, CallConte
 template <class Ask>
 auto Router::ask_leader(Ask ask, io::Deadline deadline) -> std::invoke_result_t<Ask&, Caller&> {
   io::Deadline patience = std::move(deadline);
-  patience.at = std::min(patience.at, loop_.now() + kHoldForLeader);
+  patience.at = std::min(patience.at, loop_.now() + reach_.paced(kHoldForLeader));
   while (true) {
     if (reach_.leads()) co_return co_await ask(here_);
     if (const std::shared_ptr<Caller> leader = reach_.leader(); leader != nullptr) {

@@ -22,6 +22,8 @@ class Reach {
   virtual std::shared_ptr<Caller> leader() = 0;
   // What leader() gave has found no leader for a write: a client may have better luck with another server.
   virtual void found_no_leader() {}
+  // What a timeout of `usual` is at the cluster's present pace, which elections follow.
+  virtual Duration paced(Duration usual) const { return usual; }
   // Returns when what leads() and leader() say may have changed.
   virtual io::Task<Result<>> changed(io::Deadline deadline) = 0;
 
@@ -47,7 +49,8 @@ class Reach {
 
 // Brings each call to the agent that answers it, by its region and its row's Place: to the Dispatcher of this process, or over a session
 // to another agent's Router. Any loop's thread may call; the ways are looked up on `loop`. What was surely not done is
-// tried again while a leader is missing, for as long as Nomad's servers hold a call (5 s); what may have been done is not.
+// tried again while a leader is missing, for as long as Nomad's servers hold a call (5 s), and longer at a slow pace. What may
+// have been done is not.
 class Router final : public Caller {
  public:
   // Everything handed in outlives the router.
@@ -61,7 +64,6 @@ class Router final : public Caller {
  private:
   using Reply = io::Task<Outcome<std::unique_ptr<Message>>>;
   Reply route(Method method, const Message& request, CallContext context);  // on the router's loop
-  Reply route_from_afar(Method method, const Message& request, CallContext context);
   Reply call_region(std::string region, Method method, const Message& request, CallContext context);
   Reply call_authority(std::string region, Method method, const Message& request, CallContext context);
   Reply call_leader(Method method, const Message& request, CallContext context);

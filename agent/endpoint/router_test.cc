@@ -48,6 +48,7 @@ class FakeReach final : public Reach {
   bool serves() const override { return server; }
   bool leads() const override { return leading; }
   std::shared_ptr<Caller> leader() override { return leader_at; }
+  Duration paced(Duration usual) const override { return usual + margin; }
   io::Task<Result<>> changed(io::Deadline deadline) override { return changed_.wait(std::move(deadline)); }
   io::Task<Result<>> catch_up(io::Deadline) override {
     if (!caught_up) co_return Error(Code::kUnavailable, "no leader says how far that is");
@@ -68,6 +69,7 @@ class FakeReach final : public Reach {
     co_return no_path_to_region();
   }
 
+  Duration margin{};
   bool server = true;
   bool leading = false;
   bool caught_up = false;
@@ -187,6 +189,12 @@ TEST_F(Routing, WithoutALeaderItEndsAfterAWhile) {
   ASSERT_FALSE(none.ok());
   EXPECT_EQ(none.error().message(), "No cluster leader");
   EXPECT_EQ(here->calls, 0);
+}
+
+TEST_F(Routing, ACallWaitsForTheElectionOfASlowCluster) {
+  reach.margin = 4s;
+  loop.start_timer(loop.now() + 8s, [this] { reach.leader_at = leader; });
+  EXPECT_TRUE(call<Method::kJobRegister>({}).ok());
 }
 
 TEST_F(Routing, ANodesCallFindsItsNode) {

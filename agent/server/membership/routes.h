@@ -27,6 +27,7 @@ class Routes final : public endpoint::Reach {
   void found_no_leader() override {
     if (!serves()) conn_pool_->try_another_server();
   }
+  Duration paced(Duration usual) const override { return conn_pool_->paced(usual); }
   io::Task<Result<>> changed(io::Deadline deadline) override;
   io::Task<Result<>> catch_up(io::Deadline deadline) override { return replica_->catch_up(std::move(deadline)); }
   std::optional<std::string> node_of_alloc(std::string_view alloc_id) override;
