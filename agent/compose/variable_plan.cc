@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <format>
 
+#include "init/base/bytes.h"
+#include "init/base/text.h"
+
 namespace steppe::compose {
 namespace {
 
@@ -21,6 +24,10 @@ bool add_stored_items(const ItemNames& names, const Items& stored, Items& into) 
 
   into = std::move(more);
   return true;
+}
+
+std::string start_of_given_line(const std::string& name, const std::string& value) {
+  return std::format("{} {:08x} ", name, crc32c(as_bytes(value)));
 }
 
 }  // namespace
@@ -62,6 +69,37 @@ Result<VariablePlan> plan_variable(const Items& wanted, const Items& stored, con
   }
   for (const ItemNames& version : use.history) add_stored_items(version, stored, out.items);
   return out;
+}
+
+Result<VariablePlan> plan_keeping_direct_values(const Items& given, const Items& stored, ItemUse use) {
+  const std::string record_name(kGivenItem);
+  const auto record = stored.find(record_name);
+  Items items_by_line;
+  for (const std::string_view line : split(record == stored.end() ? std::string_view() : record->second, '\n')) {
+    const size_t item_at = line.rfind(' ') + 1;
+    items_by_line.emplace(line.substr(0, item_at), line.substr(item_at));
+  }
+
+  Items wanted = given;
+  std::vector<std::string> kept;
+  for (auto& [name, value] : wanted) {
+    const auto line = items_by_line.find(start_of_given_line(name, value));
+    const auto item = line == items_by_line.end() ? stored.end() : stored.find(line->second);
+    if (item == stored.end() || item->second == value) continue;
+
+    value = item->second;
+    kept.push_back(name);
+  }
+
+  use.history.push_back({record_name});  // No value gets that name.
+  STEPPE_TRY(VariablePlan plan, plan_variable(wanted, stored, use));
+  plan.kept = std::move(kept);
+
+  std::string lines;
+  for (const auto& [name, value] : given) lines += start_of_given_line(name, value) + plan.names.at(name) + "\n";
+  plan.items.erase(record_name);
+  add_stored_items({record_name}, {{record_name, lines}}, plan.items);
+  return plan;
 }
 
 }  // namespace steppe::compose

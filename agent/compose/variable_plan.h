@@ -26,9 +26,16 @@ struct ItemUse {
 struct VariablePlan {
   std::map<std::string, std::string> names;  // the item that has each wanted value
   Items items;  // what to store
+  std::vector<std::string> kept;  // the wanted names that keep a value which was set directly
 };
 
 // The history is kept as far as it fits into a variable. kInvalid if the wanted and the needed items do not fit.
 Result<VariablePlan> plan_variable(const Items& wanted, const Items& stored, const ItemUse& use);
+
+// This item has a line "NAME CHECKSUM ITEM" for each value that the project's files last gave. No task reads it.
+inline constexpr std::string_view kGivenItem = "steppe_given";
+
+// Like plan_variable(), but an item that somebody has overwritten keeps that value until the files give a new one.
+Result<VariablePlan> plan_keeping_direct_values(const Items& given, const Items& stored, ItemUse use);
 
 }  // namespace steppe::compose

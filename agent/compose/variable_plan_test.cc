@@ -23,6 +23,34 @@ TEST(VariablePlan, NeverChangesAnItemThatAVersionReads) {
   EXPECT_EQ(back->names.at("A"), "A");
 }
 
+TEST(VariablePlan, AValueThatWasSetDirectlyStaysUntilTheFilesGiveANewOne) {
+  const ItemUse use{{"A", "B"}, {{"A", "B"}}};
+  const Items given{{"A", "123456789"}, {"B", ""}};
+  Items stored = plan_keeping_direct_values(given, {}, {}).value().items;
+  EXPECT_EQ(stored, (Items{{"A", "123456789"}, {"B", ""}, {"steppe_given", "A e3069283 A\nB 00000000 B\n"}}));
+
+  stored["A"] = "rotated";
+  const VariablePlan same_files = plan_keeping_direct_values(given, stored, use).value();
+  EXPECT_EQ(same_files.items, stored);
+  EXPECT_EQ(same_files.kept, std::vector<std::string>{"A"});
+
+  const VariablePlan caught_up = plan_keeping_direct_values({{"A", "rotated"}, {"B", ""}}, stored, use).value();
+  EXPECT_EQ(caught_up.names.at("A"), "A");
+  EXPECT_TRUE(caught_up.kept.empty());
+
+  const VariablePlan edited = plan_keeping_direct_values({{"A", "third"}, {"B", ""}}, stored, use).value();
+  EXPECT_EQ(edited.items.at(edited.names.at("A")), "third");
+
+  // After a revert the job reads A again, and the files still mean their own value.
+  const VariablePlan again = plan_keeping_direct_values({{"A", "third"}, {"B", ""}}, edited.items, use).value();
+  EXPECT_EQ(again.items.at(again.names.at("A")), "third");
+}
+
+TEST(VariablePlan, AValueCannotTakeTheNameOfTheRecord) {
+  const VariablePlan plan = plan_keeping_direct_values({{"steppe_given", "mine"}}, {}, {}).value();
+  EXPECT_EQ(plan.items.at(plan.names.at("steppe_given")), "mine");
+}
+
 TEST(VariablePlan, DropsOnlyHistoryForRoom) {
   const Items stored{{"A", std::string(40'000, 'a')}}, wanted{{"A", std::string(40'000, 'b')}};
   EXPECT_FALSE(plan_variable(wanted, stored, {{"A"}, {{"A"}}}).ok());

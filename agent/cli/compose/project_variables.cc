@@ -6,6 +6,7 @@
 #include "agent/compose/kept_sources.h"
 #include "agent/compose/pasted_file.h"
 #include "agent/schema/tenancy.pb.h"
+#include "init/base/text.h"
 
 namespace steppe::cli {
 
@@ -27,7 +28,11 @@ io::Task<Result<VariableUpdate>> plan_variable_update(Context& context, const st
   if (answer.status == 200) STEPPE_CO_TRY_VOID(read_answer(answer.body, &stored));
 
   const compose::Items items(stored.items().begin(), stored.items().end());
-  STEPPE_CO_TRY(const compose::VariablePlan plan, compose::plan_variable(wanted, items, use));
+  // A folder declares all values, so one that was set directly is drift.
+  const bool is_declared = context.command().starts_with("cluster ");
+  STEPPE_CO_TRY(const compose::VariablePlan plan, is_declared
+                                                      ? compose::plan_variable(wanted, items, use)
+                                                      : compose::plan_keeping_direct_values(wanted, items, use));
   co_return VariableUpdate{plan, items, stored.modify_index()};
 }
 
@@ -36,6 +41,10 @@ io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& con
                                                                     const compose::ItemUse& use) {
   STEPPE_CO_TRY(const VariableUpdate update, co_await plan_variable_update(context, path, wanted, use));
   const compose::VariablePlan& plan = update.plan;
+  for (const std::string& name : plan.kept) {
+    context.ui().warn(std::format("{} keeps the value that was set in {}, until the project's files give a new one",
+                                  printable(name), path));
+  }
   if (plan.items == update.stored) co_return plan.names;
 
   schema::Variable changed;

@@ -45,6 +45,8 @@ export const isCompose = (source: string) => /^\uFEFF?[ \t]*services:/m.test(sou
 
 /** Matches an item's name where a task reads it. */
 const ITEM = /(\$\{secret\.compose\.|" \}\}\{\{ \.)(\w+)(?=\}|\.Value)/g;
+/** By this item, `compose up` knows the values that were set directly. */
+const GIVEN = "steppe_given";
 const inOrder = (items: Items) => JSON.stringify(Object.entries(items).sort());
 
 /** Returns the items that the job's versions read, or nothing if a version that runs has left the history. */
@@ -64,7 +66,7 @@ async function itemsInUse(id: string, namespace: string) {
 }
 
 function planVariable(wanted: Items, stored: Items, isRead: (item: string) => boolean) {
-  const items = Object.fromEntries(Object.entries(stored).filter(([name]) => isRead(name)));
+  const items = Object.fromEntries(Object.entries(stored).filter(([name]) => name === GIVEN || isRead(name)));
   const names = new Map<string, string>();
   for (const [base, value] of Object.entries(wanted)) {
     const same = Object.keys(stored).find(
