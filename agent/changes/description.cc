@@ -244,7 +244,8 @@ void add_token(const schema::ACLToken& token, schema::Change& change) {
 std::string clipped(std::string_view text) {
   std::string out(text.substr(0, kLongestText));
   std::ranges::replace_if(out, [](unsigned char c) { return c < ' '; }, ' ');
-  return is_utf8(out) ? out : to_utf8(out);
+  if (!is_utf8(out)) out = to_utf8(out);
+  return out;
 }
 
 void add_word(std::string& text, std::string_view word) {
