@@ -22,6 +22,7 @@ namespace {
 
 // An agent that ran has stopped its tasks as their jobs say. Those of a dead agent get SIGTERM and this long.
 constexpr Duration kGraceWithoutAgent = std::chrono::seconds(30);
+constexpr Duration kProcessEndsWithin = std::chrono::seconds(10);
 
 Result<> end_all_tasks(const std::string& run_dir) {
   if (or_default(io::list_path(run_dir)).empty()) return {};
@@ -42,8 +43,20 @@ Result<> end_all_tasks(const std::string& run_dir) {
     if (!task->reap().ok() && process.ok())
       (void)process->wait(std::max<Duration>(limit - io::system_clock().now(), Duration::zero()));
     STEPPE_TRY_VOID(task->destroy().wrap("task " + task->handle().id));
+    if (process.ok()) (void)process->wait(kProcessEndsWithin);
   }
   return {};
+}
+
+// The DNS process sees only after a moment that it is dismissed, and then answers the queries that it has begun.
+Result<> stop_dns_process(const std::string& state_dir) {
+  const std::optional<kernel::Process> process = client::find_dns_process(state_dir);
+  STEPPE_TRY_VOID(client::end_dns_process(state_dir));
+  if (!process || or_default(process->wait(kProcessEndsWithin))) return {};
+
+  (void)process->signal(SIGKILL);
+  if (or_default(process->wait(kProcessEndsWithin))) return {};
+  return {Code::kTimeout, std::format("the process {} (steppe-dns) does not end", process->pid())};
 }
 
 Result<> unmount_all_below(const std::string& directory) {
@@ -75,8 +88,7 @@ Result<cli::CleanedHost> clean_host(const std::vector<std::string>& agent_argume
 
   STEPPE_TRY_VOID(kernel::raise_open_files());
   STEPPE_TRY_VOID(end_all_tasks(settings.data_dir + "/run"));
-  if (io::kind_of_path(host.state_dir) == io::PathKind::kDirectory)
-    STEPPE_TRY_VOID(client::end_dns_process(host.state_dir));
+  if (io::kind_of_path(host.state_dir) == io::PathKind::kDirectory) STEPPE_TRY_VOID(stop_dns_process(host.state_dir));
 
   // Other mounts below the data directory may be the administrator's own.
   for (const std::string& directory :

@@ -1,6 +1,7 @@
 #include "agent/client/dns/dns_process.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 
 #include <array>
 #include <csignal>
@@ -9,7 +10,9 @@
 
 #include "agent/client/dns/records.h"
 #include "init/base/or_default.h"
+#include "init/base/text.h"
 #include "init/io/backoff.h"
+#include "init/io/path_file.h"
 #include "init/io/posix_sockets.h"
 #include "init/io/scope.h"
 #include "init/sys/kernel/beneath.h"
@@ -85,6 +88,26 @@ io::Task<void> stop_when_readable(io::Loop& loop, int fd, io::Scope& waiting) {
 Result<> end_dns_process(const std::string& directory) {
   STEPPE_TRY(const kernel::Beneath files, kernel::Beneath::at(directory));
   return files.remove_tree(kDnsSocket);
+}
+
+// The socket's credentials are those of the agent that made it, so the process is known by its last argument.
+std::optional<kernel::Process> find_dns_process(const std::string& directory) {
+  struct stat socket{};
+  if (::stat(std::format("{}/{}", directory, kDnsSocket).c_str(), &socket) != 0) return std::nullopt;
+
+  for (const std::string& name : or_default(io::list_path("/proc"))) {
+    const Result<int64_t> pid = parse_int(name);
+    if (!pid.ok()) continue;
+    const std::string line = or_default(io::read_path(std::format("/proc/{}/cmdline", name), Bytes::kib(1)));
+    const std::vector<std::string_view> words = split(line, '\0');
+    if (words.size() < 3 || words[0] != "steppe-dns") continue;
+
+    Result<kernel::Process> process = kernel::Process::open(static_cast<int>(*pid));
+    struct stat held{};
+    if (!process.ok() || ::stat(std::format("/proc/{}/fd/{}", name, words[2]).c_str(), &held) != 0) continue;
+    if (held.st_dev == socket.st_dev && held.st_ino == socket.st_ino) return *std::move(process);
+  }
+  return std::nullopt;
 }
 
 io::Task<void> DnsProcess::adopt() {

@@ -15,6 +15,8 @@ namespace steppe::client {
 
 // Makes the DNS process that listens in `directory` end, by removing its socket. Blocks.
 Result<> end_dns_process(const std::string& directory);
+// Returns that process, if it runs and this one may look at its descriptors. Blocks.
+std::optional<kernel::Process> find_dns_process(const std::string& directory);
 
 // Keeps the node's DNS process running and up to date. Both hold the sockets, so either can end without closing them.
 //
