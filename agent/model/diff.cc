@@ -397,6 +397,8 @@ bool diff_group(Differ& differ, const schema::TaskGroup* old_group, const schema
 
 }  // namespace
 
+std::string name_in_diff(const google::protobuf::FieldDescriptor& field) { return shown_name(&field); }
+
 Result<> diff_jobs(const schema::Job* old_job, const schema::Job* new_job, DiffContext context, schema::JobDiff* out) {
   out->Clear();
   out->set_type(kNone);

@@ -1,6 +1,12 @@
 #pragma once
 
+#include <string>
+
 #include "init/base/result.h"
+
+namespace google::protobuf {
+class FieldDescriptor;
+}
 
 namespace steppe::schema {
 class Job;
@@ -21,6 +27,9 @@ enum class DiffContext {
 // status, version, submit time, ...) are left out. Groups, tasks, services, checks, templates and other named things are
 // matched by name; lists of unnamed things are sets. kInvalid when the ids differ.
 Result<> diff_jobs(const schema::Job* old_job, const schema::Job* new_job, DiffContext context, schema::JobDiff* out);
+
+// The name of the objects that a diff has for this field.
+std::string name_in_diff(const google::protobuf::FieldDescriptor& field);
 
 // Says in the diff what the change does: "forces create/destroy update" at a task, "forces create" at a count, and the
 // number of allocs per kind of update in the groups' Updates. `annotations` comes from a dry run of the scheduler; null

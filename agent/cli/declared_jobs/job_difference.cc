@@ -4,6 +4,7 @@
 #include <format>
 
 #include "agent/cli/core/show.h"
+#include "agent/cli/declared_jobs/file_words.h"
 #include "agent/lib/content_names/content_names.h"
 #include "agent/model/diff.h"
 #include "agent/model/update_kind.h"
@@ -64,6 +65,8 @@ Result<std::vector<std::string>> job_difference(const schema::Job& before, const
     hide_secrets(group, secrecy);
     for (schema::TaskDiff& task : *group.mutable_tasks()) hide_secrets(task, secrecy);
   }
+
+  use_file_words(diff);
 
   std::vector<std::string> lines;
   if (diff.type() == "None") return lines;

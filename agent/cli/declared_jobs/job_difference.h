@@ -15,7 +15,7 @@ struct Secrecy {
   Inputs values;
 };
 
-// The diff of `job plan`, without values that may be secret.
+// The diff of `job plan` in the job file's words, without values that may be secret.
 Result<std::vector<std::string>> job_difference(const schema::Job& before, const schema::Job& after,
                                                 const Secrecy& secrecy);
 

@@ -32,5 +32,22 @@ TEST(JobDifference, HidesOtherSourcesThatTheFilesDoNotHaveLiterally) {
   EXPECT_FALSE(shown.contains("example.org")) << shown;
 }
 
+TEST(JobDifference, HasTheWordsOfTheJobFile) {
+  const schema::Job before = job_with_artifact("a");
+  schema::Job after = before;
+  after.add_constraints()->set_l_target("${meta.rack}");
+  after.add_datacenters("home");
+  schema::Task& task = *after.mutable_task_groups(0)->mutable_tasks(0);
+  task.set_kill_timeout(90'000'000'000);
+  task.mutable_resources()->set_memory_mb(64);
+  (*task.mutable_env())["MemoryMB"] = "1";
+  (*task.mutable_config())["Datacenters"].set_text("own");
+
+  const std::string shown = join(job_difference(before, after, {}).value(), "\n");
+  for (const char* part : {"constraint {", "attribute:", "datacenters: ", "kill_timeout:", "\"1m30s\"",
+                           "memory:", "env[MemoryMB]:", "config {", "Datacenters: \"own\""})
+    EXPECT_TRUE(shown.contains(part)) << part << "\n" << shown;
+}
+
 }  // namespace
 }  // namespace steppe::cli::declared
