@@ -80,6 +80,11 @@ TEST(Commands, WordsThatAreNone) {
   const auto first_line = [](std::string text) { return text.substr(0, text.find('\n')); };
   EXPECT_EQ(first_line(no_such_command("steppe", "job", "vaildate")), "steppe job: no such subcommand \"vaildate\"; did you mean \"steppe job validate\"?");
   EXPECT_EQ(first_line(no_such_command("steppe", "job", "strat")), "steppe job: no such subcommand \"strat\"; did you mean \"steppe job start\"?");
+  const std::string_view meant[][3] = {{"job", "lsit", "job list"}, {"job", "delete", "job stop"}, {"node", "ls", "node list"},
+                                       {"var", "delete", "var purge"}, {"machine", "restart", "machine reboot"},
+                                       {"operator", "save", "operator snapshot save"}, {"node", "exec", "alloc exec"}};
+  for (const auto& [group, word, command] : meant)
+    EXPECT_TRUE(first_line(no_such_command("steppe", group, word)).ends_with(" " + std::string(command) + "\"?")) << word;
   EXPECT_EQ(first_line(no_such_command("nomad", "", "jobb")), "nomad: no such command \"jobb\"; did you mean \"nomad job\"?");
   EXPECT_EQ(first_line(no_such_command("steppe", "", "signal")), "steppe: no such command \"signal\"; did you mean \"steppe alloc signal\"?");
   EXPECT_EQ(first_line(no_such_command("steppe", "node", "zzzzzzzz\x1b")), "steppe node: no such subcommand \"zzzzzzzz\\x1b\"");

@@ -137,6 +137,37 @@ std::vector<std::string_view> words_behind(std::string_view group) {
   return names;
 }
 
+// The word among `known` that means what `word` does in other programs.
+std::string_view synonym_among(std::string_view word, const std::vector<std::string_view>& known) {
+  constexpr std::string_view kSynonyms[] = {"list ls status", "status info inspect show get read describe",
+                                            "delete remove rm purge deregister stop destroy", "restart reboot",
+                                            "create add new apply put set", "logs log"};
+  for (const std::string_view line : kSynonyms) {
+    const std::vector<std::string_view> words = split(line, ' ');
+    const auto found = std::ranges::find_first_of(words, known);
+    if (found != words.end() && std::ranges::contains(words, word)) return *found;
+  }
+  return {};
+}
+
+// The group's own commands come first, and then those elsewhere: "steppe restart" is "steppe alloc restart".
+std::string meant_command(std::string_view group, std::string_view word) {
+  const std::string prefix = group.empty() ? "" : std::string(group) + " ";
+  const std::vector<std::string_view> own = words_behind(group);
+  std::string_view near = group.empty() ? std::string_view() : synonym_among(word, own);
+  if (near.empty()) near = hcl::nearest_name(word, own);
+  if (!near.empty()) return prefix + std::string(near);
+
+  const std::string ending = " " + std::string(word);
+  for (const std::string& start : {prefix, std::string()}) {
+    for (const Command& command : commands()) {
+      if (command.run != nullptr && command.name.starts_with(start) && command.name.ends_with(ending))
+        return std::string(command.name);
+    }
+  }
+  return "";
+}
+
 }  // namespace
 
 std::string no_such_command(std::string_view program, std::string_view group, std::string_view word) {
@@ -144,13 +175,8 @@ std::string no_such_command(std::string_view program, std::string_view group, st
   const std::string wanted = std::string(group) + (group.empty() ? "" : " ") + std::string(word);
   if (std::ranges::contains(kNotBuilt, wanted)) return std::format("{} {}: Nomad has this command, this version does not yet", name, word);
   std::string out = std::format("{}: no such {} \"{}\"", name, group.empty() ? "command" : "subcommand", printable(word));
-  // What exists at the other level: "steppe restart" is "steppe alloc restart".
-  std::string_view near = hcl::nearest_name(word, words_behind(group));
-  std::string whole = near.empty() ? "" : name + " " + std::string(near);
-  for (const Command& command : commands()) {
-    if (whole.empty() && command.run != nullptr && command.name.ends_with(" " + std::string(word))) whole = std::string(program) + " " + std::string(command.name);
-  }
-  if (!whole.empty()) out += std::format("; did you mean \"{}\"?", whole);
+  const std::string meant = meant_command(group, word);
+  if (!meant.empty()) out += std::format("; did you mean \"{} {}\"?", program, meant);
   return out + "\n\n" + (group.empty() ? help_of_all(program) : help_of_group(group, program));
 }
 

@@ -129,9 +129,9 @@ TEST(Constraint, Validation) {
   };
   EXPECT_EQ(text("=", "${attr.a}", "b"), "");
   EXPECT_EQ(text("sounds_like", "a", "b"), "Unknown constraint type \"sounds_like\"");
-  EXPECT_EQ(text("=", "${attr.a}", ""), "Operator \"=\" requires an RTarget");
-  EXPECT_EQ(text("=", "", "x"), "No LTarget provided but is required by constraint");
-  EXPECT_EQ(text("is_set", "${attr.a}", "x"), "Operator \"is_set\" does not support an RTarget");
+  EXPECT_EQ(text("=", "${attr.a}", ""), "Operator \"=\" requires a value (RTarget)");
+  EXPECT_EQ(text("=", "", "x"), "No attribute (LTarget) provided but is required by constraint");
+  EXPECT_EQ(text("is_set", "${attr.a}", "x"), "Operator \"is_set\" does not support a value (RTarget)");
   EXPECT_EQ(text("regexp", "${attr.a}", "(").substr(0, 36), "Regular expression failed to compile");
   EXPECT_EQ(text("version", "${attr.a}", ">= x"), "Version constraint is invalid: Malformed constraint: >= x");
   EXPECT_EQ(text("semver", "${attr.a}", "~> 1.0"), "Semver constraint is invalid: Malformed constraint: ~> 1.0");
@@ -140,7 +140,7 @@ TEST(Constraint, Validation) {
   EXPECT_EQ(text("distinct_property", "${meta.rack}", "2"), "");
   EXPECT_EQ(text("distinct_property", "${meta.rack}", "0"),
             "Distinct Property must have an allowed count of 1 or greater: 0 < 1");
-  EXPECT_EQ(text("distinct_property", "", ""), "No LTarget provided but is required by constraint");
+  EXPECT_EQ(text("distinct_property", "", ""), "No attribute (LTarget) provided but is required by constraint");
 }
 
 TEST(Constraint, DistinctValues) {

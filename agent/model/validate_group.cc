@@ -4,6 +4,7 @@
 #include <set>
 
 #include "agent/model/quoted.h"
+#include "agent/model/settings/unit_mistakes.h"
 #include "agent/model/validate_parts.h"
 #include "agent/model/time_units.h"
 #include "agent/schema/job.pb.h"
@@ -407,6 +408,10 @@ void warn_group(const schema::Job& job, const schema::TaskGroup& group, Findings
     Findings inner;
     if (!task.resources().networks().empty()) {
       inner.add("task network resources have been deprecated as of Nomad 0.12.0. Please configure networking via group network block.");
+    }
+    for (const std::string& mistake : {bytes_for_mebibytes("memory", task.resources().memory_mb()),
+                                       bytes_for_mebibytes("memory_max", task.resources().memory_max_mb())}) {
+      if (!mistake.empty()) inner.add("{}", mistake);
     }
     if (task.resources().disk_mb() > 0) inner.add("resources.disk is ignored: use the group's ephemeral_disk");
     for (const auto& item : task.templates()) {

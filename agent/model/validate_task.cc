@@ -7,10 +7,12 @@
 #include "agent/model/secret_references.h"
 #include "agent/model/validate_parts.h"
 #include "agent/model/time_units.h"
+#include "agent/model/settings/unit_mistakes.h"
 #include "agent/schema/job.pb.h"
 #include "drivers/api/config_keys.h"
 #include "drivers/api/container_config.h"
 #include "init/base/text.h"
+#include "init/hcl/diagnostic.h"
 
 namespace steppe::model::parts {
 namespace {
@@ -45,6 +47,9 @@ void validate_resources(const schema::Resources& resources, Findings* out) {
   for (const Amount& amount : {Amount{"CPU", resources.cpu()}, Amount{"Cores", resources.cores()}, Amount{"MemoryMB", resources.memory_mb()},
                                Amount{"MemoryMaxMB", resources.memory_max_mb()}, Amount{"SecretsMB", resources.secrets_mb()}}) {
     if (amount.value > kLargest) out->add("maximum {} value is {}; got {}", amount.name, kLargest, amount.value);
+  }
+  for (const Amount& amount : {Amount{"memory", resources.memory_mb()}, Amount{"memory_max", resources.memory_max_mb()}}) {
+    if (amount.value > kLargest) out->add("{}", bytes_for_mebibytes(amount.name, amount.value));
   }
   if (resources.secrets_mb() < 0) out->add("SecretsMB value ({}) cannot be negative", resources.secrets_mb());
   for (int i = 0; i < resources.devices_size(); ++i) {
@@ -141,6 +146,15 @@ void validate_identity(const schema::WorkloadIdentity& identity, bool named, Fin
   out->require(!escapes(identity.filepath()), "filepath escapes allocation directory");
 }
 
+std::string nearest_volume(const schema::TaskGroup& group, std::string_view wanted) {
+  std::vector<std::string_view> names;
+  for (const auto& [name, request] : group.volumes()) names.emplace_back(name);
+  std::ranges::sort(names);
+
+  const std::string_view near = hcl::nearest_name(wanted, names);
+  return near.empty() ? "" : std::format("; did you mean {}?", go_quoted(near));
+}
+
 void validate_mounts(const schema::TaskGroup& group, const schema::Task& task, Findings* out) {
   for (int i = 0; i < task.volume_mounts_size(); ++i) {
     const schema::VolumeMount& mount = task.volume_mounts(i);
@@ -148,7 +162,7 @@ void validate_mounts(const schema::TaskGroup& group, const schema::Task& task, F
     if (mount.volume().empty()) {
       out->add("Volume Mount ({}) references an empty volume", i);
     } else if (!group.volumes().contains(mount.volume())) {
-      out->add("Volume Mount ({}) references undefined volume {}", i, mount.volume());
+      out->add("Volume Mount ({}) references undefined volume {}{}", i, mount.volume(), nearest_volume(group, mount.volume()));
     }
     if (mount.destination().empty()) out->add("Volume Mount ({}) has an empty destination", i);
     if (!kModes.contains(mount.propagation_mode())) {

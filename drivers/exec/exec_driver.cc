@@ -311,7 +311,7 @@ class ExecDriver : public drivers::Driver {
       candidates.insert(candidates.begin(), "/local" + parsed.command);
     }
     STEPPE_TRY_VOID(isolate::make_executable(config, candidates, isolate::PathsOf::kTask));
-    STEPPE_TRY_VOID(isolate::check_scripts(config, candidates, parsed.args, isolate::PathsOf::kTask, launch.warnings));
+    STEPPE_TRY(plan.missing_interpreter, isolate::check_scripts(config, candidates, parsed.args, isolate::PathsOf::kTask, launch.warnings));
     std::vector<std::string> argv = parsed.args;
     argv.insert(argv.begin(), parsed.command);
     plan.command(candidates, argv, env);

@@ -61,18 +61,23 @@ Result<Fd> find_script(const TaskConfig& config, const std::string& path, PathsO
 
 }  // namespace
 
-Result<> check_scripts(const TaskConfig& config, std::span<const std::string> candidates,
-                       const std::vector<std::string>& arguments, PathsOf paths, std::vector<std::string>& warnings) {
+Result<std::string> check_scripts(const TaskConfig& config, std::span<const std::string> candidates,
+                                  const std::vector<std::string>& arguments, PathsOf paths,
+                                  std::vector<std::string>& warnings) {
   for (const std::string& path : script_arguments(arguments)) {
     if (const Result<Fd> file = find_script(config, path, paths); file.ok())
       STEPPE_TRY_VOID(check_line_ends(*file, path, ScriptUse::kArgument, warnings));
   }
 
   for (const std::string& path : candidates) {
-    if (const Result<Fd> file = find_script(config, path, paths); file.ok())
-      return check_line_ends(*file, below(path, config.task_dir_path).value_or(path), ScriptUse::kCommand, warnings);
+    const Result<Fd> file = find_script(config, path, paths);
+    if (!file.ok()) continue;
+
+    const std::string_view name = below(path, config.task_dir_path).value_or(path);
+    STEPPE_TRY_VOID(check_line_ends(*file, name, ScriptUse::kCommand, warnings));
+    return missing_interpreter(*file);
   }
-  return {};
+  return std::string();
 }
 
 Result<> make_executable(const TaskConfig& config, std::span<const std::string> candidates, PathsOf paths) {

@@ -16,8 +16,10 @@ enum class PathsOf : uint8_t { kTask, kHost };
 // and none with a second name, which may be one outside. Blocks.
 Result<> make_executable(const drivers::TaskConfig& config, std::span<const std::string> candidates, PathsOf paths);
 
-// Applies check_line_ends() to the first of `candidates` that exists, and to the scripts among `arguments`. Blocks.
-Result<> check_scripts(const drivers::TaskConfig& config, std::span<const std::string> candidates,
-                       const std::vector<std::string>& arguments, PathsOf paths, std::vector<std::string>& warnings);
+// Applies check_line_ends() to the first of `candidates` that exists, and to the scripts among `arguments`. Returns
+// missing_interpreter() of that candidate. Blocks.
+Result<std::string> check_scripts(const drivers::TaskConfig& config, std::span<const std::string> candidates,
+                                  const std::vector<std::string>& arguments, PathsOf paths,
+                                  std::vector<std::string>& warnings);
 
 }  // namespace steppe::isolate

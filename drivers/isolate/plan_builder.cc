@@ -100,6 +100,7 @@ Error PlanBuilder::explain(StepList list, uint32_t step, int error) const {
 
   // The step's name is "execute COMMAND".
   const bool is_missing = list == StepList::kChild && error == ENOENT && step < steps_.size() && steps_[step].op == Op::kExec;
+  if (is_missing && !missing_interpreter.empty()) return {Code::kNotFound, std::format("{}: {}", names[step], missing_interpreter)};
   if (is_missing && names[step].find(' ') != names[step].rfind(' ')) {
     return {Code::kNotFound, Error::from_errno(error, names[step]).message() + " (the command is the program alone: a job gives its arguments in `args`)"};
   }

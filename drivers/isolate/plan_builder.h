@@ -21,6 +21,7 @@ enum class StepList : uint8_t { kPrelude = 0, kChild = 1, kExecutor = 2 };
 class PlanBuilder {
  public:
   PlanHead head;
+  std::string missing_interpreter;  // what explain() says of ENOENT from a command that was found
 
   PlanBuilder();
   uint32_t text(std::string_view value);                       // 0 for an empty one

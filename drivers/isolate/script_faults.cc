@@ -45,6 +45,16 @@ Result<> check_line_ends(const kernel::Fd& file, std::string_view name, ScriptUs
   return {};
 }
 
+std::string missing_interpreter(const kernel::Fd& file) {
+  const std::string line = first_line_of(file);
+  if (line.starts_with("\177ELF"))
+    return "its dynamic loader is missing: the program is built for another C library or architecture";
+  if (!line.starts_with("#!")) return "";
+
+  const std::string_view words = trim(std::string_view(line).substr(2));
+  return std::format("its interpreter {} is missing", to_utf8(words.substr(0, words.find_first_of(" \t\r"))));
+}
+
 std::vector<std::string> script_arguments(const std::vector<std::string>& arguments) {
   constexpr size_t kMostScripts = 4;
   std::vector<std::string> paths;

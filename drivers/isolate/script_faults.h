@@ -15,6 +15,9 @@ enum class ScriptUse : uint8_t { kCommand, kArgument };
 Result<> check_line_ends(const kernel::Fd& file, std::string_view name, ScriptUse use,
                          std::vector<std::string>& warnings);
 
+// Says what else is missing if the kernel refuses to run this file, which exists, with ENOENT. `file` may be O_PATH.
+std::string missing_interpreter(const kernel::Fd& file);
+
 // Returns the first few words of the arguments that may name a script.
 std::vector<std::string> script_arguments(const std::vector<std::string>& arguments);
 

@@ -31,6 +31,16 @@ TEST(ScriptFaults, OnlyACommandThatCannotStartIsRefused) {
   }
 }
 
+TEST(ScriptFaults, TheMissingInterpreterIsNamed) {
+  const auto said_of = [](std::string_view text) {
+    return missing_interpreter(kernel::sealed_memfd("script", as_bytes(text), kernel::Executable::kNo).value());
+  };
+  EXPECT_EQ(said_of("#!/bin/bash\necho"), "its interpreter /bin/bash is missing");
+  EXPECT_EQ(said_of("#! /opt/venv/bin/python\t-u\n"), "its interpreter /opt/venv/bin/python is missing");
+  EXPECT_TRUE(said_of("\177ELF\2").contains("dynamic loader"));
+  EXPECT_EQ(said_of("echo"), "");
+}
+
 }  // namespace
 
 }  // namespace steppe::isolate

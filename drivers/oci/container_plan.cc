@@ -237,8 +237,10 @@ executor::Profile profile_of(const isolate::Identity& identity, uint64_t namespa
           .work_dir = identity.work_dir};
 }
 
-Result<> check_container_scripts(const Start& start, const MountTree& tree, const std::vector<std::string>& argv,
-                                 const std::vector<std::string>& candidates, const std::string& work_dir) {
+// Returns missing_interpreter() of the command.
+Result<std::string> check_container_scripts(const Start& start, const MountTree& tree,
+                                            const std::vector<std::string>& argv,
+                                            const std::vector<std::string>& candidates, const std::string& work_dir) {
   const auto find = [&](const std::string& path) {
     return tree.resolve(path.starts_with('/') ? path : work_dir + "/" + path, MountTree::Missing::kFail);
   };
@@ -248,10 +250,13 @@ Result<> check_container_scripts(const Start& start, const MountTree& tree, cons
       STEPPE_TRY_VOID(isolate::check_line_ends(file->fd, path, isolate::ScriptUse::kArgument, start.warnings));
   }
   for (const std::string& path : candidates) {
-    if (const auto file = find(path); file.ok())
-      return isolate::check_line_ends(file->fd, path, isolate::ScriptUse::kCommand, start.warnings);
+    const auto file = find(path);
+    if (!file.ok()) continue;
+
+    STEPPE_TRY_VOID(isolate::check_line_ends(file->fd, path, isolate::ScriptUse::kCommand, start.warnings));
+    return isolate::missing_interpreter(file->fd);
   }
-  return {};
+  return std::string();
 }
 
 }  // namespace
@@ -331,7 +336,7 @@ Result<> compose_container(const Start& start, const Runtime& runtime, executor:
   plan.step(Op::kExec, "execute " + argv.front());
   const std::vector<std::string> env = container_environment(start, identity.account);
   const std::vector<std::string> candidates = isolate::command_candidates(argv.front(), env);
-  STEPPE_TRY_VOID(check_container_scripts(start, tree, argv, candidates, identity.work_dir));
+  STEPPE_TRY(plan.missing_interpreter, check_container_scripts(start, tree, argv, candidates, identity.work_dir));
   plan.command(candidates, argv, env);
   launch.profile.set_env(env, start.task);
   return {};

@@ -210,7 +210,7 @@ class RawExecDriver : public drivers::Driver {
                                              std::format("{}/{}", config.task_dir_path, relative)});
     }
     STEPPE_TRY_VOID(isolate::make_executable(config, candidates, isolate::PathsOf::kHost));
-    STEPPE_TRY_VOID(isolate::check_scripts(config, candidates, parsed.args, isolate::PathsOf::kHost, launch.warnings));
+    STEPPE_TRY(launch.plan.missing_interpreter, isolate::check_scripts(config, candidates, parsed.args, isolate::PathsOf::kHost, launch.warnings));
     std::vector<std::string> argv = parsed.args;
     argv.insert(argv.begin(), parsed.command);
     launch.plan.command(candidates, argv, env);

@@ -14,5 +14,5 @@ steppe_room(agent/monitoring/conditions
         agent/scheduler agent/scheduler/causes agent/scheduler/hardware
         agent/server/backups agent/volumes/restic agent/volumes/seeds
         agent/endpoint agent/model agent/os/rollout agent/schema agent/server/snapshots agent/server/core agent/server/logs
-        agent/server/membership agent/server/restarts agent/server/services agent/state agent/telemetry agent/volumes init/base init/io init/json
+        agent/server/membership agent/server/restarts agent/server/services agent/state agent/telemetry agent/volumes init/base init/hcl init/io init/json
   TEST_ROOMS agent/cli agent/cli/core agent/server agent/server/test_cluster)

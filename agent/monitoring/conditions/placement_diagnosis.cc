@@ -8,6 +8,7 @@
 #include "agent/model/floor/floor.h"
 #include "agent/model/groups/docker_networks.h"
 #include "agent/model/groups/together.h"
+#include "agent/model/settings/unit_mistakes.h"
 #include "agent/monitoring/conditions/edge_fleet.h"
 #include "agent/monitoring/conditions/home_conditions.h"
 #include "agent/monitoring/conditions/recovery_advice.h"
@@ -22,6 +23,7 @@
 #include "agent/volumes/homes.h"
 #include "agent/volumes/rows.h"
 #include "init/base/text.h"
+#include "init/hcl/diagnostic.h"
 
 namespace steppe::conditions {
 namespace {
@@ -93,6 +95,9 @@ Diagnosis shortage(const Unplaced& what, std::string_view dimension) {
   });
 
   const std::string_view unit = dimension == "cpu" ? "MHz" : "MiB";
+  const std::string mistake = dimension == "memory" ? model::bytes_for_mebibytes(dimension, asked) : "";
+  if (!mistake.empty()) return {std::format("it needs {} MiB of memory", asked), "correct the job. " + mistake};
+
   return {std::format("it needs {} {} of {}, and no suitable node has more than {} {} free", asked, unit,
                       dimension == "cpu" ? "CPU" : dimension, most, unit),
           std::format("lower `{}` in the job, stop another job, or add a node",
@@ -186,6 +191,33 @@ std::optional<Diagnosis> deleted_volume(const Unplaced& what) {
   return std::nullopt;
 }
 
+// A `source` that no node has, although one has a volume of nearly that name.
+std::optional<Diagnosis> misspelt_volume(const Unplaced& what) {
+  std::set<std::string> offered;
+  size_t searched = 0;
+  each_candidate(what, [&](uint32_t ordinal) {
+    const auto view = what.snapshot.node(what.snapshot.node_columns().id(ordinal));
+    const schema::Node node = view ? view->decode() : schema::Node();
+    for (const auto& [key, volume] : node.host_volumes()) {
+      if (volume.id().empty() || volume.namespace_() == what.job.namespace_()) offered.insert(volume.name());
+    }
+    return ++searched <= kMostClosedNodes;
+  });
+  if (searched > kMostClosedNodes) return std::nullopt;
+
+  std::set<std::string> wanted;
+  for (const auto& [name, request] : what.group.volumes()) {
+    if (request.type() == "host" && !request.per_alloc()) wanted.insert(request.source());
+  }
+  for (const std::string& source : wanted) {
+    const std::string_view near = hcl::nearest_name(source, {offered.begin(), offered.end()});
+    if (near.empty() || near == source) continue;
+    return Diagnosis{std::format("no node has the volume {}, but one has {}", source, near),
+                     "correct `source`, or create the volume with " + steps::create_volume(what.job.namespace_())};
+  }
+  return std::nullopt;
+}
+
 Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const scheduler::PlacementCause& cause) {
   using enum scheduler::PlacementCause::Kind;
   const std::string nodes = counted(cause.nodes, "node");
@@ -230,6 +262,7 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
               "correct `driver`, or enable it; " + steps::some_node_details() + " lists a node's drivers"};
     case kVolume:
       if (auto deleted = deleted_volume(what)) return *std::move(deleted);
+      if (auto misspelt = misspelt_volume(what)) return *std::move(misspelt);
       return {std::format("{} ({})", cause.key, nodes),
               "compare `source` with " + steps::list_volumes(what.job.namespace_()) + ", or create the volume with " +
                   steps::create_volume(what.job.namespace_())};

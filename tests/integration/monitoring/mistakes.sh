@@ -2,7 +2,8 @@
 # Typical mistakes in a job: each gets its cause in one sentence, from `job run`, `job status` and the job's page.
 # shellcheck disable=SC2016 # the jobs have their own ${...}
 . "$(dirname "$0")/../lib/container.sh"
-configure
+mkdir "$work/photos"
+configure '' "host_volume \"photos\" { path = \"$work/photos\" }"
 start_node
 
 # mistake NAME CAUSE CONFIG [TASK [GROUP [JOB]]]: runs a service job in the background. CAUSE is a pattern.
@@ -62,10 +63,14 @@ mistake quote 'cannot start: .*line 1: a quote has no end' "$idle" "$(template '
 mistake cores 'needs 999 cores to itself' "$idle" 'resources { cores = 999 }'
 mistake artifact 'cannot start: .*app.bin.*404' "$idle" 'artifact { source = "http://127.0.0.1:8082/app.bin" }'
 mistake volume 'cannot be placed: .*volume pgdata' "$idle" '' $'volume "v" {\n type = "host"\n source = "pgdata"\n}'
+mistake misspelt 'no node has the volume phtoos, but one has photos' "$idle" '' $'volume "v" {\n type = "host"\n source = "phtoos"\n}'
+mistake interpreter 'cannot start: .*its interpreter /bin/bash is missing' $'image = "busybox:1"\ncommand = "/local/run"' \
+  $'template {\n destination = "local/run"\n perms = "755"\n data = "#!/bin/bash"\n}'
 mistake job-port 'port 8081 is held by job "holder"' "$web" '' "$(port 'static = 8081')"
 mistake host-port 'already in use by .*busybox' "$web" '' "$(port 'static = 8082')"
 mistake constraint 'the constraint .*meta.rack. = r9.? excludes 1 node' "$idle" $'constraint {\n attribute = "${meta.rack}"\n value = "r9"\n}'
 mistake memory 'needs 512000 MiB of memory, and no suitable node has more than [0-9]+ MiB' "$idle" 'resources { memory = 512000 }'
+mistake bytes 'needs 536870912 MiB of memory' "$idle" 'resources { memory = 536870912 }'
 mistake cpu 'needs 200000 MHz of CPU' "$idle" 'resources { cpu = 200000 }'
 mistake datacenter 'no ready node is in datacenter home' "$idle" '' '' 'datacenters = ["home"]'
 driver=raw_exec mistake driver 'the driver raw_exec is missing or disabled' 'command = "/bin/true"'
@@ -78,6 +83,7 @@ while IFS=$'\t' read -r name cause; do
 done <"$work/mistakes.tsv"
 
 for name in privileged host-path; do expect_text "$name: the node could allow it" 'or allow it' steppe health -job $name; done
+expect_text "job run warns of bytes" 'is in MiB, and not in bytes: did you mean 512' cat "$work/bytes.out"
 expect_text "the log names the hook that failed" 'hook failed.* hook=artifact took=[0-9]' cat "$work/agent.log"
 until_text "job run quotes stderr" '\| cannot reach the database' cat "$work/exit.out"
 expect_text "and the check's answer" '\| .*404 Not Found' cat "$work/deadline.out"
