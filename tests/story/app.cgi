@@ -11,6 +11,7 @@ sql() {
 answer() {
   case $1 in
     version) cat /version ;;
+    secret) echo "$SECRET" ;;
     add) sql "insert into t values ('$2')" ;;
     rows) sql 'select name from t' ;;
     enqueue) echo letter >/queue/letter && sync /queue/letter /queue ;;

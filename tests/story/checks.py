@@ -1,6 +1,5 @@
 """What must hold after every step. No check knows which step that was."""
 
-import json
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -13,6 +12,7 @@ from office import checklist_matches_disks
 from owner import ADMINISTRATOR, Failure, retry
 from prediction import Prediction, commands_of, running_instances
 from project import Project
+from records import records_are_kept
 from saved_data import CopyIsGone, restored_backup, restored_copy, rows_in_volumes
 from world import World
 
@@ -61,6 +61,8 @@ def require_service(world: World, project: Project) -> None:
         version = world.ingress.get(name, "version")
         if version != f"{project.name} {project.version}":
             raise Failure(f"green: https://{name} answers from {version}, not from version {project.version}")
+        if project.secret and (secret := world.ingress.get(name, "secret")) != project.secret:
+            raise Failure(f"green: https://{name} holds the secret {secret}, and not {project.secret}")
 
     running = [one["TaskGroup"] for one in world.allocations(project)]
     if running.count("web") != project.replicas or set(running) != set(project.services()):
@@ -241,7 +243,7 @@ def require_earlier_rows(world: World, project: Project, what: str, stated_time:
 
 def require_copies(world: World, project: Project) -> None:
     route = f"/v1/job/{project.name}/standby?namespace={project.team}"
-    for copy in json.loads(world.owner.read("operator", "api", route))["Standbys"]:
+    for copy in world.owner.api(route)["Standbys"]:
         # A copy stays listed on a lost host until the next refresh, but no loss may be promised by it.
         if copy["NodeName"] in world.lost_hosts:
             if copy.get("Loss") is not None:
@@ -295,4 +297,5 @@ CHECKS: list[Callable[[World, Before], None]] = [
     backups_restore,
     lambda world, _: checklist_matches_disks(world),
     teams_are_apart,
+    lambda world, before: records_are_kept(world, before.hosts),
 ]

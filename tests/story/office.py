@@ -84,7 +84,7 @@ def volumes_in_backups(world: World) -> set[tuple[str, str]]:
 
 
 def require_true_checklist(world: World) -> None:
-    items = json.loads(world.owner.read("operator", "api", "/v1/operator/checklist"))["Items"]
+    items = world.owner.api("/v1/operator/checklist")["Items"]
     if next(one["State"] for one in items if one["Name"] == "backups") != "done":
         return
     if unsaved := volumes_on_disks(world) - volumes_in_backups(world):

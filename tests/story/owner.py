@@ -95,6 +95,18 @@ class Owner:
     def query(self, *words: str, team: str = ADMINISTRATOR, accept: tuple[int, ...] = (0,)) -> Any:
         return json.loads(self.read(*words, "-json", team=team, accept=accept))
 
+    def api(self, route: str) -> Any:
+        """`operator api` prints a refusal as it would the answer, and exits with 0."""
+
+        def ask() -> Any:
+            text = self.read("operator", "api", route)
+            try:
+                return json.loads(text)
+            except json.JSONDecodeError as error:
+                raise Failure(f"command: `steppe operator api {route}` answered: {text}") from error
+
+        return retry(ask, 60)
+
     def _execute(self, words: tuple[str, ...], team: str, given: str) -> subprocess.CompletedProcess[str]:
         environment = dict(self._environment)
         if team != ADMINISTRATOR:

@@ -1,6 +1,5 @@
 """What `health -without` has said of a host, just before that was destroyed."""
 
-import json
 import time
 from dataclasses import dataclass, field
 from typing import Any
@@ -33,7 +32,7 @@ class Prediction:
 
 def running_instances(owner: Owner) -> dict[str, str]:
     """Returns the host of each."""
-    listed = json.loads(owner.read("operator", "api", "/v1/allocations?namespace=*"))
+    listed = owner.api("/v1/allocations?namespace=*")
     return {
         one["Name"]: one["NodeName"]
         for one in listed

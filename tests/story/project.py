@@ -71,6 +71,7 @@ class Project:
     version: int = 1
     replicas: int = 1
     crashes: bool = False
+    secret: str = ""  # that the web server must hold; empty: it takes none
     ledger: Ledger = field(default_factory=Ledger)
     failed_writes: list[tuple[float, str]] = field(default_factory=list)  # when it was sent, and the error
 
@@ -98,6 +99,8 @@ class Project:
         shutil.copy("/bin/busybox", folder)
         shutil.copy(Path(__file__).with_name("app.cgi"), folder)
         (folder / "version").write_text(f"{self.name} {self.version}\n")
+        if self.secret:
+            (folder / ".env").write_text("SECRET=first\n")
         (folder / "Dockerfile").write_text(
             f"FROM {'sqlite:3' if self.storage is Storage.SQLITE else 'guestbook:1'}\n"
             "COPY busybox /usr/bin/busybox\nCOPY app.cgi /www/cgi-bin/app\nCOPY version /version\n"
@@ -115,12 +118,14 @@ class Project:
             "labels": {"steppe.https": ",".join(f"{name}:8000" for name in self.names + self.odd_names)},
             "deploy": {"replicas": self.replicas},
         }
+        if self.secret:
+            web["environment"] = {"SECRET": "${SECRET}"}
         if self.storage is Storage.SQLITE:
             web["volumes"] = ["data:/data", "queue:/queue"]
             worker = {"image": "busybox:1", "init": True, "command": "sleep 86400", "volumes": ["queue:/queue"]}
             return {"web": web, "worker": worker}
 
-        web["environment"] = {"PGHOST": "db", "PGUSER": "postgres", "PGPASSWORD": "sesame"}
+        web.setdefault("environment", {}).update(PGHOST="db", PGUSER="postgres", PGPASSWORD="sesame")
         database = {"image": "postgres:17", "environment": {"POSTGRES_PASSWORD": "sesame"}}
         # The first copy and backup wait for this check. PostgreSQL listens on TCP only once it has made its database.
         probe = "PGPASSWORD=sesame psql -h 127.0.0.1 -U postgres -c 'select 1'"

@@ -100,6 +100,14 @@ def deploy_one(world: World, project: Project) -> None:
     compose(world, project, "restart", "web")
 
 
+def change_secret(world: World, project: Project) -> None:
+    """The team changes a secret in the cluster, and its .env keeps the first value. Only health advises a restart."""
+    project.secret = f"secret-{len(world.played)}"
+    world.up(project)
+    world.owner.run("var", "patch", f"nomad/jobs/{project.name}/web/web", f"SECRET={project.secret}", team=project.team)
+    world.up(project)
+
+
 def add_name(world: World, project: Project) -> None:
     project.names.append(f"{project.name}-{len(project.names)}.internal")
     world.up(project)
@@ -346,6 +354,7 @@ def upgrade(world: World, _: Project) -> None:
     """A story that has this step begins on the previous release."""
     world.await_voters()
     world.owner.site("use_tested_release")
+    world.runs_previous_release = False
     for host in sorted(world.hosts, reverse=True):
         world.owner.site("stop_agent_on", host)
         world.owner.site("start_agent_on", host)
@@ -362,6 +371,7 @@ STEPS: dict[str, Callable[[World, Project], None]] = {
     "run-once": run_once,
     "stop-and-start": stop_and_start,
     "deploy-one": deploy_one,
+    "change-secret": change_secret,
     "add-name": add_name,
     "odd-name": odd_name,
     "image-volume": image_volume,

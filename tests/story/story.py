@@ -73,6 +73,7 @@ def main() -> int:
     world.owner.work_around = lambda message: work_around(world, message)
     if any(step.startswith("upgrade:") for step in steps):
         world.owner.site("use_previous_release")
+        world.runs_previous_release = True
     if any(step.startswith("slow-disk:") for step in steps):
         world.owner.site("need_fuse")
 

@@ -38,6 +38,8 @@ class World:
         self.projects: dict[str, Project] = {}
         self.logins: dict[str, str] = {}  # "USER:PASSWORD", by the route's name
         self.played: list[str] = []  # the names of the steps, with the current one
+        self.runs_previous_release = False
+        self.records: set[tuple[str, str, str]] = set()  # the time, actor and action of each that has been listed
         self.fault: Fault | None = None
         self.prediction: Prediction | None = None
         self.backup_target = str(Path("backups").resolve())
@@ -50,7 +52,8 @@ class World:
         for team in ("red", "blue"):
             owner.run("namespace", "apply", team)
             owner.run("acl", "policy", "apply", team, "-", given=POLICY % team)
-            owner.tokens[team] = json.loads(owner.run("acl", "token", "create", "-policy", team, "-json"))["SecretID"]
+            token = owner.run("acl", "token", "create", "-name", team, "-policy", team, "-json")
+            owner.tokens[team] = json.loads(token)["SecretID"]
 
         owner.run("namespace", "apply", "steppe")
         owner.site("push_caddy")
