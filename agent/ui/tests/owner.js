@@ -16,20 +16,22 @@ export async function play(scenes) {
   }
 }
 
-/** With $STEPPE_SCREENSHOTS, saves the page as it is now: on a desktop, on a dark phone, and with large text. */
+/** With $STEPPE_SCREENSHOTS, saves the page as it is now: on a desktop and a phone in both themes, and with large text. */
 async function photograph(page, name) {
   const desktop = page.viewportSize();
   const shoot = (look) => page.screenshot({ path: `/src/build/screenshots/${name}-${look}.png` });
   const setFont = (size) => page.evaluate((to) => (document.documentElement.style.fontSize = to), size);
-  await shoot("desktop");
+  for (const [size, viewport] of Object.entries({ phone: PHONE, desktop })) {
+    await page.setViewportSize(viewport);
+    for (const colorScheme of ["dark", "light"]) {
+      await page.emulateMedia({ colorScheme });
+      await shoot(`${size}-${colorScheme}`);
+    }
+  }
+
   await setFont("200%");
-  await shoot("large");
+  await shoot("large-text");
   await setFont("");
-  await page.setViewportSize(PHONE);
-  await page.emulateMedia({ colorScheme: "dark" });
-  await shoot("phone");
-  await page.emulateMedia({ colorScheme: "light" });
-  await page.setViewportSize(desktop);
 }
 
 /** A signed-in administrator at `path`. */

@@ -9,7 +9,7 @@ import { go, jobLink, useParameter } from "../router";
 type Tick = "hasNamedVolume" | "replacesSecret";
 
 const FIELDS: [key: Exclude<keyof ImageForm, Tick>, label: string, hint: string][] = [
-  ["name", "Name", "Other jobs reach its node port at NAME.service.consul."],
+  ["name", "Name", "With a port, other jobs reach it at NAME.service.consul, on its node port."],
   ["image", "Image", "For example nginx:alpine."],
   ["memory", "Memory in MiB", "The most that the container may use."],
   ["port", "Container port", "Optional. The TCP port where the program listens."],
@@ -78,7 +78,7 @@ export default function DeployImage() {
             {meant.volumePath &&
               tick(
                 "hasNamedVolume",
-                "Begin with the image's files at that path, in a named volume. A host volume hides them.",
+                "Begin with the image's files at the volume path, in a named volume. A host volume hides them.",
               )}
             {secretExists &&
               tick("replacesSecret", "Replace the stored secret. Data from an earlier job may need the old one.")}

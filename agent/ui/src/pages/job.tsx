@@ -116,7 +116,7 @@ function Groups({ job, allocs }: { job: Job; allocs: Allocation[] }) {
         empty={null}
         columns={[
           { name: "Name", cell: (g) => g.Name },
-          { name: "Running", cell: running },
+          { name: "Started", cell: running },
           { name: "Tasks", cell: (g) => g.Tasks.map((task) => `${task.Name} (${task.Driver})`).join(", "), wide: true },
           {
             name: "Each reserves",

@@ -43,7 +43,7 @@ function useSensors(node: Node) {
 
 const shown = (value: number | undefined, sensor: Sensor) =>
   value === undefined ? "–" : `${Math.round(value)} ${SENSORS[sensor].unit}`;
-export const NO_SENSOR = "A dash means that the card's driver reports no such sensor.";
+export const NO_SENSOR = "A dash means that the GPU's driver reports no such sensor.";
 
 export function NodeGpus({ node }: { node: Node }) {
   const reading = useSensors(node);

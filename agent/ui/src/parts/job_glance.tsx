@@ -32,7 +32,10 @@ const Addresses = ({ of }: { of: JobOverview }) => (
       <div key={one.Address}>
         <AddressLink {...one} />{" "}
         <small>
-          {[one.Kind === "floating" ? "floating" : one.Label, one.Problem.replaceAll("`", '"')]
+          {[
+            one.Kind === "floating" ? "floating" : one.Label,
+            one.Problem.replace(/`steppe ingress enable.*?`/, "the ingress is enabled").replaceAll("`", '"'),
+          ]
             .filter(Boolean)
             .join("; ")}
         </small>

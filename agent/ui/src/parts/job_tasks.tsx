@@ -56,7 +56,7 @@ export function JobImages(props: Props) {
         rowKey={(task) => task.path}
         empty={null}
         columns={[
-          { name: "Task", cell: (task) => task.path, wide: true },
+          { name: "Task", cell: (task) => task.path },
           { name: "Image", cell: (task) => imageName(String(task.Config?.image), task.meta) },
           { name: "Running digest", cell: (task) => <RunningDigest alloc={task.running[0]} task={task.Name} /> },
         ]}

@@ -46,6 +46,7 @@ function fieldsFor(spaces: string[], before?: Target): Field[] {
       label: "Chat ID",
       required: true,
       value: before?.ChatID,
+      hint: "The URL above is https://api.telegram.org/botTOKEN, with your bot's token.",
       when: (values) => typeOf(values) === "telegram",
     },
     {

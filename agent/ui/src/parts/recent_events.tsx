@@ -92,8 +92,8 @@ const newestFirst = (entries: [string, Entry][]) =>
   entries.reverse().sort(([, a], [, b]) => (b.order ?? 0) - (a.order ?? 0));
 
 /** Starts with the events that the server still has, so the list is full when the page opens. */
-function useEvents(topics: string): [string, Entry][] {
-  const [shown, show] = useState<[string, Entry][]>([]);
+function useEvents(topics: string): [string, Entry][] | undefined {
+  const [shown, show] = useState<[string, Entry][]>();
   const secret = useSignal(token);
   useEffect(() => {
     const abort = new AbortController();
@@ -139,6 +139,7 @@ function useEvents(topics: string): [string, Entry][] {
 
 export function RecentEvents({ ofAllocations }: { ofAllocations: boolean }) {
   const events = useEvents(ofAllocations ? `${TOPICS}&topic=Allocation` : TOPICS);
+  if (!events) return <p class="empty loading">Loading…</p>;
   if (events.length === 0)
     return <Empty title="No recent events">Changes to jobs, nodes and allocations appear here.</Empty>;
   return (

@@ -128,7 +128,7 @@ function RigList({ rigs }: { rigs: Rig[] }) {
       <Facts
         of={{
           Online: `${up.length} of ${plural(rigs.length, "rig")}`,
-          "Healthy cards": `${healthy.length} of ${rigs.flatMap(cardsOf).length}`,
+          "Healthy GPUs": `${healthy.length} of ${rigs.flatMap(cardsOf).length}`,
           Power: `${compact(sum(rigs.map(wattsOf))).replace(/\d$/, "$& ")}W`,
           ...Object.fromEntries(
             numbers.map((name) => [name, compact(sum(rigs.map((rig) => numberOf(rig, name) ?? 0)))]),
@@ -155,7 +155,7 @@ function RigList({ rigs }: { rigs: Rig[] }) {
           ...numbers.map(numberColumn),
           { name: "Power", cell: (rig) => (rig.Up ? `${Math.round(wattsOf(rig))} W` : "–"), sort: wattsOf, wide: true },
           {
-            name: "Cards",
+            name: "GPUs",
             cell: (rig) => <Cards rig={rig} sensor={sensor} />,
             sort: (rig) => Math.max(0, ...cardsOf(rig).map((card) => card[SENSORS[sensor].field] ?? 0)),
           },

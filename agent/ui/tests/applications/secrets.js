@@ -67,7 +67,7 @@ await runSteps({
 
     await press("Scale");
     await dialog.getByLabel("Count").fill("2");
-    await see("Several instances may write to shop at once.");
+    await see("Several instances may write to the data in shop at once.");
     await submit("Cancel");
 
     await confirm("Stop");
@@ -88,7 +88,7 @@ await runSteps({
     await press("Scale");
     await dialog.getByLabel("Count").fill("2");
     await submit("Scale");
-    await see("The instances would share deaf.");
+    await see("The instances would share the data in deaf.");
     await look("scale-volume");
     assert.equal((await jobOf("deaf")).TaskGroups[0].Count, 1);
     await purge("deaf");

@@ -9,6 +9,16 @@ import { Changes } from "../diff";
 import { HarmList } from "../harms";
 import { WhyUnplaced } from "../why";
 
+/** The scheduler's words for what happens to allocations. */
+const UPDATES: Record<string, string> = {
+  create: "to start",
+  destroy: "to stop",
+  migrate: "to move",
+  ignore: "unchanged",
+  "in-place update": "to update in place",
+  "create/destroy update": "to replace",
+};
+
 export const Lines = ({ tone, of = [] }: { tone: Tone; of?: string[] }) =>
   of.length > 0 && (
     <Notice tone={tone}>
@@ -53,14 +63,14 @@ export function PlanReview({ plan, back, sent }: { plan: Plan; back: () => void;
       ) : (
         <Notice tone="good">All allocations can be placed.</Notice>
       )}
-      <Lines tone="warn" of={plan.Warnings ? [plan.Warnings] : []} />
+      <Lines tone="warn" of={plan.Warnings ? [plan.Warnings.replace(/\d+ warning\(s\):\s*/g, "\n").trim()] : []} />
       <Lines tone="warn" of={converted?.Notes} />
       <Lines tone="idle" of={plan.notes} />
       {plan.Diff.TaskGroups?.filter((group) => group.Updates).map((group) => (
         <p>
           <strong>{group.Name}</strong>:{" "}
           {Object.entries(group.Updates ?? {})
-            .map(([what, count]) => `${count} ${what}`)
+            .map(([what, count]) => `${count} ${UPDATES[what] ?? what}`)
             .join(", ")}
         </p>
       ))}

@@ -30,14 +30,14 @@ export function Scale({ job, group }: { job: Job; group: TaskGroup }) {
     },
     {
       name: "shares",
-      label: `Several instances may write to ${volumes} at once. That destroys most databases.`,
+      label: `Several instances may write to the data in ${volumes} at once. That destroys most databases.`,
       type: "checkbox",
       when: beginsSharing,
     },
   ];
   const run = async (values: Values) => {
     if (beginsSharing(values) && !values.shares)
-      throw new Error(`The instances would share ${volumes}. Tick the box if the program allows that.`);
+      throw new Error(`The instances would share the data in ${volumes}. Tick the box if the program allows that.`);
     await scaleGroup(job, group.Name, Number(values.count));
   };
   return (
