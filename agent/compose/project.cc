@@ -81,7 +81,8 @@ class Loader {
     }
 
     apply_profiles(*services);
-    if (services->items.empty()) return services->error("each service has a profile: choose one with -profile");
+    if (services->items.empty())
+      return services->error("each service has a profile: choose one, as by COMPOSE_PROFILES");
     for (Node& service : services->items) {
       STEPPE_TRY_VOID(resolve_environment(service));
       STEPPE_TRY_VOID(add_pairs_from_files(service, "label_file", "labels"));

@@ -328,11 +328,11 @@ void read_replicas(Translator& all, Service& service, Keys& keys, Keys& deploy) 
 
   constexpr std::string_view kSwarm = "it is for Swarm";
   if (const Node* mode = deploy.scalar("mode"); mode != nullptr && mode->text != "replicated")
-    all.report.no_effect(*mode, "`up -every-node` runs the whole project on each node");
+    all.report.no_effect(*mode, "`every_node` in `x-steppe` runs the whole project on each node");
   deploy.no_effect({{"endpoint_mode", kSwarm},
                     {"labels", kSwarm},
                     {"rollback_config", kSwarm},
-                    {"placement", "the project runs on one node; `up -node-pool` chooses among which"}});
+                    {"placement", "the project runs on one node; `node_pool` in `x-steppe` chooses among which"}});
 }
 
 void read_capabilities(Translator& all, Service& service, Keys& keys, bool is_privileged) {

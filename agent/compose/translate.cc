@@ -330,7 +330,7 @@ Placement read_placement(Translator& all, Keys& keys, const Placement& out, HclB
   if (out.instances > 1 && out.every_node) all.report.refuse(place, "choose a number of instances, or every node");
   for (const Service& service : all.services) {
     if (out.instances > 1 && service.keeps_data)
-      all.report.refuse(service.node, "it has a volume, so the project needs -instances 1 or -every-node");
+      all.report.refuse(service.node, "it has a volume, so the project needs one instance, or one on every node");
   }
 
   if (out.every_node) job.set_text("type", "system");

@@ -178,7 +178,7 @@ io::Task<void> LeaseFollower::write_ahead() {
   if (lease.keeps_slots() || std::exchange(written_ahead_, attempt) == attempt) co_return;
 
   const Outcome<> written = co_await parts_.machine.write_ahead(lease, stop_);
-  if (!written.ok()) parts_.logger.info("the idle slot is not written before its turn", {{"why", written.error()}});
+  if (!written.ok()) parts_.logger.info("the idle slot is not written ahead of the update", {{"why", written.error()}});
   if (lease.is_proven()) looked_ = false;
 }
 

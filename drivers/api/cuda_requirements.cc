@@ -143,7 +143,7 @@ std::string unmet_requirement(const std::vector<std::string>& env, const CardAtt
     const std::optional<bool> is_met = any_alternative_holds(alternatives, card);
     if (!is_met) return to_utf8(std::format("{} is no list of conditions such as cuda>=12.4", name.substr(0, 80)));
     if (!*is_met)
-      return std::format("the image needs {}, and the card has {}", describe_need(alternatives), describe_card(card));
+      return std::format("the image needs {}, and the GPU has {}", describe_need(alternatives), describe_card(card));
   }
   return "";
 }

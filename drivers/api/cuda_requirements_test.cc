@@ -36,7 +36,7 @@ TEST(CudaRequirements, ConditionsCompareVersionsAndBrands) {
 TEST(CudaRequirements, TheAnswerNamesBothDrivers) {
   const std::string cuda_13 = "cuda>=13.0 brand=nvidia,driver>=550,driver<551";
   EXPECT_EQ(unmet(cuda_13),
-            "the image needs CUDA 13.0 (NVIDIA's driver 580 or later), and the card has CUDA 12.4, driver 550.163.01, "
+            "the image needs CUDA 13.0 (NVIDIA's driver 580 or later), and the GPU has CUDA 12.4, driver 550.163.01, "
             "brand geforce, arch 8.6");
   EXPECT_EQ(unmet(cuda_13, card_of("nvidia", "550.163.01", "12.4")), "");
   EXPECT_EQ(unmet(cuda_13, card_of("", "550.163.01", "")), "") << "an older agent publishes neither";

@@ -218,7 +218,7 @@ io::Task<Result<>> CardWatch::apply(GpuSettings settings, std::stop_token stop) 
   const auto asked = settings.find(GpuSetting::kPowerLimit);
   if (asked != settings.end() && limit && std::llround(*limit) != asked->second)
     co_return Error(Code::kInvalid,
-                    std::format("the card has made {:.0f} W of power_limit_watts = {}", *limit, asked->second));
+                    std::format("the GPU has made {:.0f} W of power_limit_watts = {}", *limit, asked->second));
   STEPPE_CO_TRY(expected_, co_await ask(dialect_->read_back(settings), stop));
   applied_ = std::move(settings);
   co_return Result<>();
@@ -230,7 +230,7 @@ io::Task<void> CardWatch::tune(std::stop_token stop) {
   const drivers::GpuProfile* wanted = choose_profile(context_.profiles, names);
   // A limit that could not be read is no reason to refuse the profile, or to forget that it was good.
   if (wanted != nullptr && facts_.unread > 0 && !check_settings(wanted->settings, facts_.ranges).ok()) {
-    tuning_error_ = std::format("profile \"{}\" waits until the card's limits can be read", wanted->name);
+    tuning_error_ = std::format("profile \"{}\" waits until the GPU's limits can be read", wanted->name);
     co_return;
   }
 
@@ -268,7 +268,7 @@ void CardWatch::publish(const std::string& fault) {
   const std::string tuning = !tuning_error_.empty() || !trial_ ? tuning_error_ : trial_->status();
   if (tuning == device_.tuning) return;
   device_.tuning = tuning;
-  context_.tell({device_.id, std::format("{}: {}", card, tuning.empty() ? "the card has its defaults" : tuning)});
+  context_.tell({device_.id, std::format("{}: {}", card, tuning.empty() ? "the GPU has its defaults" : tuning)});
 }
 
 io::Task<void> CardWatch::run(std::stop_token stop) {

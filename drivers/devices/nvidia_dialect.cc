@@ -145,9 +145,9 @@ class NvidiaDialect final : public CardDialect {
   std::string error_text(int64_t code) const override {
     switch (code) {
       case 2: return "NVML rejects the value";
-      case 3: return "the card does not support it";
+      case 3: return "the GPU does not support it";
       case 4: return "NVML denies it: the agent has to run as root";
-      case 8: return "a power cable of the card is not connected";
+      case 8: return "a power cable of the GPU is not connected";
       case 9: return "NVIDIA's kernel module is not loaded";
       case kNvmlTimeout: return "its driver timed out";
       case kNvmlIrqIssue: return "its interrupts do not arrive";

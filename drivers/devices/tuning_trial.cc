@@ -40,9 +40,9 @@ Result<> check_settings(const GpuSettings& settings, const std::map<GpuSetting, 
   for (const auto& [setting, value] : settings) {
     const auto range = ranges.find(setting);
     if (range == ranges.end())
-      return {Code::kInvalid, std::format("the card's driver does not offer {}", drivers::name_of(setting))};
+      return {Code::kInvalid, std::format("the GPU's driver does not offer {}", drivers::name_of(setting))};
     if (value < range->second.low || value > range->second.high) {
-      return {Code::kInvalid, std::format("{} = {} is outside the card's range of {} to {}", drivers::name_of(setting),
+      return {Code::kInvalid, std::format("{} = {} is outside the GPU's range of {} to {}", drivers::name_of(setting),
                                           value, range->second.low, range->second.high)};
     }
   }
@@ -92,9 +92,8 @@ GpuSettings TuningTrial::step(const Look& look) {
   // The card at this address may have been replaced by another model.
   if (wanted.empty() || !check_settings(settings_in_entry(field("good")), look.ranges).ok()) set_field("good", "");
   const std::string good = field("good"), name = name_in_entry(wanted);
-  const std::string instead = good.empty()
-                                  ? "the card has its defaults"
-                                  : std::format("the card has the earlier profile \"{}\"", name_in_entry(good));
+  const std::string instead = good.empty() ? "the GPU has its defaults"
+                                           : std::format("the GPU has the earlier profile \"{}\"", name_in_entry(good));
   if (wanted == good) {
     status_ = good.empty() ? "" : std::format("profile \"{}\" is in use", name);
   } else if (wanted == field("failed")) {
@@ -102,7 +101,7 @@ GpuSettings TuningTrial::step(const Look& look) {
   } else if (const Result<> fits = check_settings(look.wanted->settings, look.ranges); !fits.ok()) {
     status_ = std::format("profile \"{}\" is refused: {}; {}", name, fits.error().message(), instead);
   } else if (!look.fault.empty()) {
-    status_ = std::format("profile \"{}\" waits until the card is healthy", name);
+    status_ = std::format("profile \"{}\" waits until the GPU is healthy", name);
   } else {
     if (!began_) began_ = look.now;
     const bool passed = look.now - *began_ >= look.wanted->trial;

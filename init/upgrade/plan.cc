@@ -16,7 +16,7 @@ std::optional<SlotName> loader_value(const std::optional<std::string>& value) {
 }
 
 Error trial_runs(const Planner& planner, size_t file) {
-  return {Code::kUnavailable, "a trial of version " + planner.name(file).version + " is running: bless it or turn it back first"};
+  return {Code::kUnavailable, "a trial of version " + planner.name(file).version + " is running: bless it or roll it back first"};
 }
 
 Result<> check_security(const Facts& facts, const Manifest& manifest) {
@@ -276,7 +276,7 @@ Result<Plan> bless(const Facts& facts) {
 Result<Plan> revert(const Facts& facts) {
   Planner planner(facts);
   Running running = planner.running();
-  if (!running.file) return {Code::kUnavailable, "what runs is in no slot, so there is nothing to turn back"};
+  if (!running.file) return {Code::kUnavailable, "what runs is in no slot, so there is nothing to roll back"};
   size_t file = *running.file;
   if (running.trial) return end_trial(planner, file);
   std::optional<size_t> target = way_back(planner, file);
@@ -345,7 +345,7 @@ std::vector<Slot> list(const Facts& facts) {
                    : slot.running ? SlotState::kTrial : name->tries_left() ? SlotState::kPending : SlotState::kBad;
     } else if (is_part_name(file.name)) {
       slot.state = SlotState::kLeftover;
-      if (slot.note.empty()) slot.note = "written ahead of its turn, or unfinished; the next start removes it";
+      if (slot.note.empty()) slot.note = "written ahead of its update, or unfinished; the next start removes it";
     }
     slots.push_back(std::move(slot));
   }

@@ -125,7 +125,7 @@ Result<Plan> recover(const Facts& facts) {
 }
 
 Result<Plan> stage(const Facts& facts, const Candidate& candidate, Downgrade downgrade) {
-  if (trial_runs(facts)) return {Code::kUnavailable, "a trial is running: bless it or turn it back first"};
+  if (trial_runs(facts)) return {Code::kUnavailable, "a trial is running: bless it or roll it back first"};
   STEPPE_TRY_VOID(check_candidate(facts, candidate, downgrade));
   size_t idle = 1 - default_side(facts);
   const Side& side = facts.sides[idle];
@@ -167,7 +167,7 @@ Result<Plan> stage(const Facts& facts, const Candidate& candidate, Downgrade dow
 }
 
 Result<Plan> try_staged(const Facts& facts) {
-  if (trial_runs(facts)) return {Code::kUnavailable, "a trial is running: bless it or turn it back first"};
+  if (trial_runs(facts)) return {Code::kUnavailable, "a trial is running: bless it or roll it back first"};
   const Side& side = facts.sides[1 - default_side(facts)];
   Record record = settled(facts);
   if (!side.complete || !side.manifest || !record.trial || record.trial->digest != side.digest)
@@ -177,7 +177,7 @@ Result<Plan> try_staged(const Facts& facts) {
 }
 
 Result<Plan> try_version(const Facts& facts, std::string_view version, Downgrade downgrade) {
-  if (trial_runs(facts)) return {Code::kUnavailable, "a trial is running: bless it or turn it back first"};
+  if (trial_runs(facts)) return {Code::kUnavailable, "a trial is running: bless it or roll it back first"};
   const Side& side = facts.sides[idle_side(facts)];
   if (!side.complete || !side.manifest || side.manifest->version != version)
     return {Code::kNotFound, "partition " + std::to_string(side.partition) + ", the idle one, has no version " + std::string(version)};

@@ -58,7 +58,7 @@ TEST(RolloutPace, AMachineThatFallsSilentAfterItsTurnIsAFailure) {
   const schema::Rollout rollout = rack.run_to_rest().rollout();
   EXPECT_EQ(rollout.nodes().at("pending"), 3);
   EXPECT_EQ(rollout.status(), "paused");
-  EXPECT_THAT(rollout.status_description(), HasSubstr("it has fallen silent since its turn"));
+  EXPECT_THAT(rollout.status_description(), HasSubstr("it has fallen silent since its update"));
 }
 
 TEST(RolloutPlan, NamesEveryNodeAndRefusesAnUnknownPool) {

@@ -226,7 +226,7 @@ TEST(Profiles, APlanCountsATurnThatHasBegun) {
   const schema::ProfilePlanReply plan = rack.call<Method::kProfileDelete>(request).value();
   ASSERT_EQ(plan.machines_size(), 1);
   EXPECT_EQ(plan.machines(0).state(), "reboot");
-  EXPECT_EQ(plan.machines(0).reason(), "it finishes its present turn first");
+  EXPECT_EQ(plan.machines(0).reason(), "it finishes its present update first");
 }
 
 void act_at_random(ProfileRack& rack, Rng& rng, int number) {

@@ -42,8 +42,9 @@ void add_replica(const schema::AllocListStub& alloc, ReleaseStart& start) {
 
 void tell_later_replicas(Context& context, const ReleaseStart& start) {
   for (const auto& [group, count] : start.later) {
-    context.ui().line(std::format("{}: the servers replace {} more in turn. `compose up --wait` waits for that",
-                                  printable(group), count));
+    context.ui().line(
+        std::format("{}: the servers replace {} more, one after another. `compose up --wait` waits for that",
+                    printable(group), count));
   }
 }
 

@@ -218,7 +218,7 @@ std::string describe_profile_update(const Json& status) {
     if (at(machine, "State").text() != "updating") continue;
     return std::format("machine {} is being updated: {}", at(machine, "Name").text(), at(machine, "Reason").text());
   }
-  return "its machines wait for their turn";
+  return "its machines wait for their update";
 }
 
 // It comes after the jobs, one of which may be its check job.

@@ -11,7 +11,7 @@ namespace {
 TEST(ProfileKind, NamesTheMachineThatAnApplyWaitsFor) {
   schema::ProfileStatus status;
   status.add_machines()->set_state("behind");
-  EXPECT_EQ(describe_profile_update(json_of(status).value()), "its machines wait for their turn");
+  EXPECT_EQ(describe_profile_update(json_of(status).value()), "its machines wait for their update");
 
   schema::ProfileMachine& machine = *status.add_machines();
   machine.set_name("m4");

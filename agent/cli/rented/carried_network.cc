@@ -174,7 +174,8 @@ Result<CarriedNetwork> carry_network(const LiveNetwork& live) {
       carried.warnings.push_back(std::format("{} is no network card, so its addresses are left out", link.name));
     }
   }
-  if (carried.cards.empty()) return Error(Code::kNotFound, std::format("no card has an address: {}", kOwnNetwork));
+  if (carried.cards.empty())
+    return Error(Code::kNotFound, std::format("no network card has an address: {}", kOwnNetwork));
 
   const std::string resolver = resolver_lines(live.resolver_files);
   if (resolver.empty()) carried.warnings.emplace_back("this system names no name server that the machine could use");

@@ -94,7 +94,7 @@ io::Task<int> follow_rollout(Context& context, const Flags& flags, std::string i
 
         context.ui().line("\n" + show_rollout(reply, context.now_ns(), Detail::kShort));
         if (rollout.awaits_edge())
-          context.ui().line("\nThe rollout stays open. The remaining nodes take their turn when they can.");
+          context.ui().line("\nThe rollout stays open. The remaining nodes are updated when they can be.");
         co_await follow_rebalance_of(context, id);
         if (*code == 0) co_await tell_of_finalize(context);
         co_return *code;
@@ -231,7 +231,7 @@ std::vector<Command> rollout_commands() {
       {"rollout", "", "replace the image of the cluster's machines, one after the other"},
       {"rollout abort",
        "[rollout]",
-       "end it: turns that have begun are finished",
+       "end it: nodes that have begun their update finish it",
        {{"revert", kSwitch, "and take the nodes that are done back to the image they had"}},
        rollout_change},
       {"rollout catch-up",
@@ -241,7 +241,7 @@ std::vector<Command> rollout_commands() {
        rollout_catch_up},
       {"rollout history", "", "list rollouts", {json, verbose}, rollout_history},
       {"rollout machines", "", "list machines with their images and hardware", {json, verbose}, rollout_machines},
-      {"rollout pause", "[rollout]", "begin no further turns", {}, rollout_change},
+      {"rollout pause", "[rollout]", "update no further nodes", {}, rollout_change},
       {"rollout plan", "<image or file.hcl>", "show which node would go when, and what would move", of_plan,
        rollout_plan},
       {"rollout resume",

@@ -100,7 +100,7 @@ io::Task<Result<>> AddressHolder::follow_link(AddressLink& link, const kernel::F
 
   STEPPE_CO_TRY(const LocalNetwork network, host->network_for(address_));
   if (network.link != link.network.link || network.card != link.network.card)
-    co_return Error(Code::kUnavailable, "another card leads to that network now");
+    co_return Error(Code::kUnavailable, "another interface leads to that network now");
 
   link.network = network;
   link.other_cards = host->cards_beside(network.card);

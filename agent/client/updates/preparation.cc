@@ -279,7 +279,8 @@ io::Task<Result<>> Preparation::hold_lock(std::stop_token stop) {
 
   // A task without a lock file stays ready. Servers that give no turns would not ask again.
   if (lock_ && runner_.alloc().update_order().has_version())
-    tell(Report::DOWNLOADED, std::format("Version {} is downloaded, and waits for its turn", version()));
+    tell(Report::DOWNLOADED,
+         std::format("Version {} is downloaded, and waits until the servers let it start", version()));
   co_return Result<>();
 }
 

@@ -15,7 +15,7 @@ const PURPOSES = new Map([
   ["intel-gpu", "Driver and firmware for Intel graphics, as for video transcoding."],
   ["java", "OpenJDK, for jobs with the java driver."],
   ["kvm", "Hardware virtualisation for tasks that bring their own hypervisor."],
-  ["nvidia", "NVIDIA's driver, in the flavour that the cards need."],
+  ["nvidia", "NVIDIA's driver, in the flavour that the GPUs need."],
   ["pi-power", "Lets a Raspberry Pi report a weak power supply."],
   ["qemu", "QEMU and KVM, for jobs that are virtual machines."],
   ["raid", "Software RAID on further disks."],
@@ -276,7 +276,7 @@ async function restart() {
 async function install() {
   const request = entered();
   if ($("join").checked && !request.JoinToken) throw new Error("Paste the join token.");
-  if (request.BondMode && !request.Bond.length) throw new Error("Choose the bond's cards.");
+  if (request.BondMode && !request.Bond.length) throw new Error("Choose the bond's network cards.");
 
   if (request.SnapshotKey) {
     showStep("installing");

@@ -44,7 +44,7 @@ std::pair<Kind, Advice> diagnose_fault(const state::Snapshot& snapshot, const st
       return {kArrayDegraded, "replace the disk, and add the new one to the array with mdadm; " +
                                   steps::machine_disks(node_id) + " lists the disks"};
     case health::FaultKind::kBondDegraded:
-      return {kBondDegraded, "check the card, its cable and its port on the switch"};
+      return {kBondDegraded, "check the network card, its cable and its port on the switch"};
     case health::FaultKind::kMemoryCorrected:
       return {kMemoryErrors, "if the number grows, reseat or replace the module"};
     case health::FaultKind::kMemoryFailing:

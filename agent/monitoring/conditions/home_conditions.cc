@@ -307,7 +307,7 @@ Advice how_to_reopen(const state::Snapshot& snapshot, const state::NodeView& nod
   const std::vector<std::string> holders = server::ineligible_for(snapshot, node);
   if (std::ranges::contains(holders, "profile")) return "wait for that, and follow it with " + steps::list_profiles();
   if (holders.size() == 1 && holders.front() == "rollout")
-    return "wait for the end of its turn, and follow it with " + steps::rollout_status();
+    return "wait until the node is updated, and follow that with " + steps::rollout_status();
   return "run " + (node.draining() ? steps::end_drain(node.id().text()) : steps::make_eligible(node.id().text()));
 }
 

@@ -310,7 +310,7 @@ TEST_F(Conditions, NobodyIsToldToEnableANodeThatAProfileOrARolloutHolds) {
 
   schema::NodeHold hold;
   hold.set_rollout_id("r");
-  EXPECT_TRUE(diagnosis(hold).ends_with("follow it with `steppe rollout status`.")) << account();
+  EXPECT_TRUE(diagnosis(hold).ends_with("follow that with `steppe rollout status`.")) << account();
   hold.set_by_operator(true);
   EXPECT_TRUE(diagnosis(hold).contains("eligibility -enable")) << account();
 

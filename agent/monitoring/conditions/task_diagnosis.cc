@@ -25,7 +25,7 @@ std::string event_detail(const schema::TaskEvent& event, const std::string& key)
 }
 
 Diagnosis exit_diagnosis(const schema::Allocation& alloc, const std::string& task, const schema::TaskEvent& exit) {
-  Diagnosis out{.next_step = "read its output with " + steps::task_errors({alloc.namespace_(), alloc.id()}, task),
+  Diagnosis out{.next_step = "read its output in " + steps::task_errors({alloc.namespace_(), alloc.id()}, task),
                 .alloc_id = alloc.id(),
                 .task = task};
 

@@ -105,7 +105,7 @@ Verdict judge_backups(const ClusterFacts& facts) {
 }
 
 Verdict judge_notification(const ClusterFacts& facts) {
-  Verdict verdict{"Nobody is told when something fails. Other types are slack, discord, telegram and webhook.",
+  Verdict verdict{"Nobody is told when something fails. The types are ntfy, slack, discord, telegram and webhook.",
                   steps::add_notification_target()};
 
   for (const schema::NotificationTarget& target : tables::kNotificationTargets.list(facts.snapshot)) {

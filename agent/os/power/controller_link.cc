@@ -54,7 +54,7 @@ io::Task<Result<http::Response>> ControllerLink::exchange(http::Request request)
   co_return Error(
       Code::kDenied,
       std::format("its certificate has changed or the pin is wrong, so it was not sent the password. The pin is "
-                  "{}. If you expect that, run `steppe machine power set` with -pin {}",
+                  "{}. If you expect that, set its power control again with the pin {}",
                   control_.pin(), other_pin_));
 }
 

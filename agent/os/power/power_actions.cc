@@ -87,7 +87,8 @@ PowerEndpoint::Done PowerEndpoint::by_job(const Target& target, const schema::Jo
 
 PowerEndpoint::Done PowerEndpoint::by_wake_on_lan(const Target& target, schema::PowerReply& reply) {
   if (target.wake.macs().empty() || target.wake.addresses().empty())
-    co_return endpoint::bad_request(std::format("no wired card of {} is known: {}", target.name, kNameAControl));
+    co_return endpoint::bad_request(
+        std::format("no wired network card of {} is known: {}", target.name, kNameAControl));
 
   schema::WakeOrder order;
   *order.mutable_target() = target.wake;

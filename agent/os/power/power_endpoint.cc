@@ -51,7 +51,7 @@ Outcome<> check_power_job(const state::Snapshot& snapshot, const schema::JobCont
   }
   for (const std::string& key : required) {
     if (key != "action" && key != "machine" && !control.meta().contains(key))
-      return bad_request(std::format("the job {} requires the meta {}: add -meta {}=VALUE", job.id(), key, key));
+      return bad_request(std::format("the job {} requires the meta {}", job.id(), key));
   }
   return {};
 }

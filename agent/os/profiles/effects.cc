@@ -128,7 +128,7 @@ Result<> add_effects(const Survey& survey, Library& library, const Content& afte
     STEPPE_TRY_VOID(check_blacklist(survey, standing, after, combinations, reply));
     line.set_state(effect_on(standing, *reboots));
     if (standing.turn.settings_follow() && line.reason().empty())
-      line.set_reason("its old image takes no profiles, so the settings follow in a second turn");
+      line.set_reason("its old image takes no profiles, so the settings follow in a second update");
     if (line.state() == "reboot" || line.state() == "restart") add_other_causes(survey, standing, reply.name(), line);
 
     narrows_extensions =

@@ -38,7 +38,7 @@ void describe_machine(const Survey& survey, const Standing& standing, const std:
   } else {
     const bool queued = open == nullptr || turn.state() == "pending";
     line.set_state("behind");
-    line.set_reason(queued ? "it waits for its turn" : std::format("it waits for rollout {:.8} to end", open->id()));
+    line.set_reason(queued ? "it waits for its update" : std::format("it waits for rollout {:.8} to end", open->id()));
   }
 }
 

@@ -144,7 +144,7 @@ std::pair<Standing::State, std::string> Survey::hindrance(const rollout::KnownMa
     return {kBlocked, std::format("{}; {}", setback->second->reason(), next)};
   }
 
-  if (standing.in_turn) return {kSettling, "it finishes its present turn first"};
+  if (standing.in_turn) return {kSettling, "it finishes its present update first"};
   if (machine.node.status() != state::NodeStatus::kReady)
     return {kWaiting, "it is offline, and catches up when it returns"};
   if (standing.has.own_trial())

@@ -98,7 +98,7 @@ class StragglerJudge {
       const bool is_excused = turn->lease().empty() || turn->state() == phase_name(Phase::kPending) ||
                               turn->set_aside() || (rollout.superseded() && !turn->blamed());
       if (turn->state() == phase_name(Phase::kDone)) past.was_done = true;
-      else if (!is_excused) past.setback = std::format("its turn did not succeed ({})", turn->reason());
+      else if (!is_excused) past.setback = std::format("its update did not succeed ({})", turn->reason());
       else if (rollout.aborting() || rollout.turning_back()) past.setback = "its rollout was aborted";
     }
     return past;

@@ -222,7 +222,7 @@ io::Task<Outcome<>> Conductor::hand_over() {
   std::erase_if(fit, [](const Seat& seat) { return seat.leads || !seat.votes || !seat.well; });
   if (fit.empty()) co_return Outcome<>();
   const server::ServerInfo* next = server::find_server(replica_.servers(), fit[core_.rng.below(fit.size())].server_id);
-  core_.log.info("this server hands the lead over for its turn in a rollout", {{"to", next->name}});
+  core_.log.info("this server hands the lead over before a rollout updates it", {{"to", next->name}});
   const Outcome<> handed = co_await replica_.hand_over(*next);
   if (!handed.ok()) core_.log.warn("no other server took the lead", {{"error", handed.error()}});
   co_return Outcome<>();

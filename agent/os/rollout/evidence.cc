@@ -60,7 +60,7 @@ void Rules::watch_one(Fleet& fleet, size_t at) {
   std::string why = crash_of(at, sight);
   // No turn begins during a silence, so it may be as long as the reboot of a large server.
   if (silent_since_.contains(at) && now_.mono - silent_since_.at(at) >= Duration(rollout_.spec().healthy_deadline()))
-    why = "it has fallen silent since its turn";
+    why = "it has fallen silent since its update";
   if (!why.empty()) {
     silent_since_.erase(at);
     note(at, why);

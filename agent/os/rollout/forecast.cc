@@ -90,7 +90,7 @@ std::vector<std::vector<NodeId>> find_batches(const state::Snapshot& snapshot, S
   for (const Member& member : rules.members()) {
     if (member.phase != Phase::kSkipped && member.phase != Phase::kPending) continue;
     schema::RolloutNode& left_out = *reply.add_skipped() = member.row;
-    if (member.phase == Phase::kPending) left_out.set_reason("the rollout would pause before its turn");
+    if (member.phase == Phase::kPending) left_out.set_reason("the rollout would pause before its update");
   }
   return batches;
 }
@@ -146,7 +146,7 @@ void warn_of_jobs(const state::Snapshot& snapshot, const std::vector<NodeId>& re
   if (!system.empty()) reply.add_warnings("system jobs are down on each machine while it reboots: " + some_of(system));
   if (batch.empty()) return;
   reply.add_warnings(
-      std::format("a turn waits up to {} for batch jobs, which the expected time leaves out, and then {}: {}",
+      std::format("a node waits up to {} for batch jobs, which the expected time leaves out, and then {}: {}",
                   format_duration(Duration(spec.drain_deadline())),
                   spec.drain_force() ? "stops them" : "pauses the rollout", some_of(batch)));
 }

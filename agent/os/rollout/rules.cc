@@ -259,7 +259,7 @@ void Rules::lease_some(Fleet& fleet) {
   }
   if (!silent_since_.empty()) {
     const std::string& name = members_[silent_since_.begin()->first].row.name();
-    return describe("running", std::format("waits for {}, which has fallen silent since its turn", name));
+    return describe("running", std::format("waits for {}, which has fallen silent since its update", name));
   }
   if (!back) {
     begin_new_classes(fleet, most);
@@ -283,7 +283,7 @@ void Rules::be_stuck(Hindrance hindrance) {
   if (hindrance == Hindrance::kUnheard)
     return describe(
         "running",
-        "waits for edge nodes that have not finished their turn; `steppe rollout resume` goes on without them");
+        "waits for edge nodes that have not finished their update; `steppe rollout resume` goes on without them");
   if (hindrance == Hindrance::kHardware) {
     std::vector<std::string> classes;
     for (const schema::RolloutHardware& one : rollout_.hardware()) {
@@ -425,7 +425,7 @@ Step Rules::abort(Afterwards afterwards, Now now) {
     give_up_pending("the rollout was aborted");
     rollout_.set_aborting(true);
     rollout_.set_turning_back(false);
-    describe("running", "it is being aborted, and ends with the turns that have begun");
+    describe("running", "it is being aborted, and ends with the updates that have begun");
   }
   step_.rollout = true;
   return finish();

@@ -24,7 +24,7 @@ constexpr RolloutSetting kRolloutSettings[] = {
     {"max-unavailable", Takes::kWord,
      "nodes at once, a number or a percentage (default: grows from 1 to 10%; 1 with waves)"},
     {"max-unavailable-per-rack", Takes::kWord, "the same for each value of meta.rack"},
-    {"window", Takes::kWord, "turns begin only after these times, as cron writes them: \"0 2 * * *\""},
+    {"window", Takes::kWord, "nodes begin their update only after these times, as cron writes them: \"0 2 * * *\""},
     {"window-duration", Takes::kSpan, "and for so long"},
     {"time-zone", Takes::kWord, "of the window (default UTC)"},
     {"soak", Takes::kSpan, "how long a node has to work well on the new image (default 1m)"},

@@ -65,7 +65,7 @@ Outcome<schema::BackupRestoreRequest> with_restored_job(schema::BackupRestoreReq
     return endpoint::bad_request(
         "Beside, FromJob and FromNamespace need /v1/backups/restore, with TargetJob and no JobID");
   if (request.beside() && request.overwrite())
-    return endpoint::bad_request("a restore with -beside overwrites nothing");
+    return endpoint::bad_request("a restore beside the present data overwrites nothing");
 
   if (request.job_id().empty())
     request.set_job_id(request.plan_job().empty() ? request.target_job() : request.plan_job());
@@ -394,7 +394,7 @@ BackupEndpoint::Done BackupEndpoint::restore(const schema::BackupRestoreRequest&
   if (!core_.store.snapshot().job(call.space(), asked.job_id()) &&
       repositories_of_job(core_.store.snapshot(), call, asked.job_id()).empty())
     co_return Error(Code::kNotFound,
-                    "no such job or volume is known: run the job first, and then restore it with -overwrite");
+                    "no such job or volume is known: run the job first, and then restore it over its new data");
 
   STEPPE_CO_TRY(const auto turn, co_await listings_.take(call.deadline()));
   STEPPE_CO_TRY(Repositories rows,

@@ -492,7 +492,7 @@ io::Task<endpoint::Outcome<std::vector<schema::BackupRepository>>> plan_restores
   const bool has_id = !request.backup_id().empty();
   const bool has_sets = std::ranges::any_of(payloads, [](const auto& payload) { return payload.homes.size() > 1; });
   if (has_id && sets > 1 && !has_sets && !volumes::keeps_groups_together(snapshot, call.space(), request.job_id()))
-    co_return endpoint::bad_request("each instance has backups of its own: name one with -instance");
+    co_return endpoint::bad_request("each instance has backups of its own: name one instance");
 
   std::vector<schema::BackupRepository> planned;
   for (size_t i = 0; i < payloads.size(); ++i) {

@@ -73,7 +73,7 @@ Outcome<> check_unused(const state::Snapshot& snapshot, std::string_view space, 
     if (!with_references(snapshot, space, {root}).contains(digest)) continue;
     return endpoint::Failure(
         409, Code::kExists,
-        std::format("a version of job {} needs it: purge the job first, or use -force", *jobs.begin()));
+        std::format("a version of job {} needs it: purge the job first, or force the removal", *jobs.begin()));
   }
   return {};
 }

@@ -345,7 +345,7 @@ endpoint::Outcome<> ImagePinning::settle(const Subject& subject, schema::Job& jo
 
   const bool are_all_away = subject.may_find_no_node && !questions_[*subject.question].is_answered;
   if (found.empty() && subject.needs_lookup && !are_all_away && !answer.local_build()) {
-    const std::string way_out = shares_digests(job) ? "give `-pull missing`"
+    const std::string way_out = shares_digests(job) ? "set `pull_policy: missing`"
                                                     : std::format("set meta {} = \"missing\"", job_settings::kPull.key);
     const std::string fault =
         std::format("was not looked up: {}. To deploy without following the tag, {}", why, way_out);

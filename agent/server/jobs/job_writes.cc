@@ -266,7 +266,7 @@ Outcome<> finish_registration(const state::Snapshot& snapshot, schema::Job& job,
   if (out.changed && !job.stop() && fleets::is_gated(fleets::stored_releases(snapshot, *existing))) {
     const std::optional<uint64_t> held = fleets::version_for_all(fleets::stored_releases(snapshot, *existing));
     out.verdict.warnings.emplace_back(
-        std::format("the job's devices are held{}, so this version waits for {}; `-follow` also ends the hold",
+        std::format("the job's devices are held{}, so this version waits for {}",
                     held ? std::format(" on version {}", *held) : "", CommandLine("job release").in(job.namespace_()).operand(job.id()).quoted()));
   }
   out.unchanged_index = existing->job_modify_index();

@@ -44,7 +44,7 @@ std::vector<std::string> project_warnings(const state::Snapshot& snapshot, const
   if (const std::string node = node_without_stored_secrets(snapshot, job); !node.empty()) {
     warnings.push_back(std::format(
         "After a reboot, services with secrets wait for a server on nodes such as {}. To start them without one, make "
-        "those edge nodes: set client {{ edge = true }}, or join them with a token from `cluster token create -edge`",
+        "those edge nodes: set client {{ edge = true }}, or join them with a join token for edge nodes",
         node));
   }
 

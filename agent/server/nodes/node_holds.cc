@@ -95,7 +95,7 @@ io::Task<Outcome<bool>> note_operator(Core& core, NodeId node, OperatorWish wish
   }
   if (of_rollout && !hold->by_operator() && !drain_waits_for_data(core.store.snapshot(), node)) {
     co_return endpoint::Failure(409, Code::kUnavailable,
-                                std::format("rollout {} keeps work away from this node until its turn is over; "
+                                std::format("rollout {} keeps work away from this node until the node is updated; "
                                             "`steppe rollout abort` ends the rollout",
                                             hold->rollout_id().substr(0, 8)));
   }

@@ -116,8 +116,7 @@ Outcome<std::vector<volumes::DataSet>> choose_for_failover(const state::Snapshot
 
   if (chosen.size() > 1) std::erase_if(chosen, [](const auto& set) { return set.allows(volumes::DataAction::kCopy); });
   if (chosen.empty())
-    return bad_request(
-        std::format("all homes of {} are sound: name one by -instance 'GROUP[INDEX]'", describe_request(request)));
+    return bad_request(std::format("all homes of {} are sound: name one instance", describe_request(request)));
 
   return chosen;
 }

@@ -50,6 +50,23 @@ assert.deepEqual(
   "advice takes its commands from steps.h",
 );
 
+// The UI shows the servers' refusals too. The command line adds its flag to those as a hint (cli/core/advice.cc).
+const ONLY_COMMANDS_REACH = [
+  "os/power/redfish.cc",
+  "server/backups/restore_plan.cc", // A plan has other words.
+  "server/enrollment/enrollment_endpoint.cc",
+  "server/hosts/host_methods.cc",
+  "server/membership/federation.cc",
+  "volumes/restic/program.cc", // It is about building an OS image.
+];
+const advisesFlag = /"[^"\n]*\b(add|by|give|needs|use|with) `?-[a-z]{3,}/;
+assert.deepEqual(
+  files("{compose,content,fleets,folders,ingress,os,server,volumes}/**/*.cc")
+    .filter((path) => !path.endsWith("_test.cc") && advisesFlag.test(read(path)))
+    .toSorted(),
+  ONLY_COMMANDS_REACH,
+);
+
 const routes = read("ui/src/routes.tsx");
 const links = read("monitoring/conditions/steps.cc").matchAll(/\.page\(\s*"[^"]*",\s*(?:std::format\(\s*)?"(\w+)/g);
 const sections = new Set([...links].map(([, section]) => section));

@@ -14,8 +14,9 @@ namespace {
 Result<> check_not_bound(const schema::HomeData& data, std::string_view space) {
   const bool has_usual_path = data.path().empty() || data.path().ends_with(std::format("/{}/{}", space, data.name()));
   if (data.kind() != model::kNamedVolume || has_usual_path) return {};
-  return {Code::kInvalid,
-          std::format("volume {} binds a host path: restore with -beside, and copy the files", data.name())};
+  return {
+      Code::kInvalid,
+      std::format("volume {} binds a host path: restore it beside the present data, and copy the files", data.name())};
 }
 
 std::string as_volume_name(std::string name) {

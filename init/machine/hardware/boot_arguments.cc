@@ -211,10 +211,11 @@ std::string BootArguments::card_problem(const machine::BootSettings& wanted) con
   const arguments::Words line = words_in("proc/cmdline");
   if (std::ranges::contains(line, arguments::kOverlayMarker)) return "";
   if (machine::argument_named(join(line, " "), "boot_side").empty())
-    return wanted.overlays.empty() ? "" : "overlays are not applied: only a Raspberry Pi's card takes them";
+    return wanted.overlays.empty() ? "" : "overlays are not applied: only a Raspberry Pi's SD card takes them";
 
   if (wanted.overlays.empty() && !std::ranges::contains(wanted.words, boot::kScreenOnlyArgument)) return "";
-  return "this card's U-Boot takes no overlays, and serial input can stop it. No upgrade replaces it: write a new card";
+  return "this SD card's U-Boot takes no overlays, and serial input can stop it. No upgrade replaces it: write a new "
+         "SD card";
 }
 
 std::vector<std::string> BootArguments::problems(const machine::BootSettings& wanted) const {

@@ -311,7 +311,7 @@ io::Task<Result<>> NetworkService::run(Settings settings, std::stop_token stop) 
       break;
     }
     for (const std::string& link : links_below_their_mtu(*observed)) {
-      if (too_small_.insert(link).second) logger_.warn("a card does not take the MTU that DHCP announces, and keeps its own", {{"link", link}});
+      if (too_small_.insert(link).second) logger_.warn("a network card does not take the MTU that DHCP announces, and keeps its own", {{"link", link}});
     }
     steer(*observed);
     const std::vector<std::string> refused = complaints_;

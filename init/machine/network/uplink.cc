@@ -64,12 +64,13 @@ Result<Uplink> parse_uplink(std::string_view text, std::string& card) {
 
   const std::vector<std::string_view> cards = split(text.substr(0, at), '+');
   const auto is_unfit = [](std::string_view name) { return name.empty() || name.size() > kLongestLinkName; };
-  if (std::ranges::any_of(cards, is_unfit)) return Error(Code::kInvalid, "a card's name has 1 to 15 characters");
+  if (std::ranges::any_of(cards, is_unfit))
+    return Error(Code::kInvalid, "a network card's name has 1 to 15 characters");
 
   if (cards.size() > 1 || at != std::string_view::npos) uplink.bond.assign(cards.begin(), cards.end());
   else card = cards.front();
   if (uplink.bond.empty() && uplink.vlan != 0 && card.find_first_of("*?") != std::string::npos)
-    return Error(Code::kInvalid, "a VLAN needs its card's whole name, not a pattern");
+    return Error(Code::kInvalid, "a VLAN needs its network card's whole name, not a pattern");
   return uplink;
 }
 

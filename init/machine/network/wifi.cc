@@ -86,7 +86,7 @@ class WifiKeeper {
         if (const Result<> ended = co_await supplicate(device); !ended.ok() && !stop_.stop_requested())
           show(ended.error().message());
       } else if (place_.loop.now() > patient_until) {
-        show("there is no wireless device: is the extension for this card's maker?");
+        show("there is no wireless device: is the extension for this Wi-Fi adapter's maker?");
       }
     } while ((co_await io::sleep_for(place_.loop, kWifiLook, stop_)).ok());
   }

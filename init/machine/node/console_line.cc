@@ -45,7 +45,7 @@ Result<> take_uplink_pair(std::string_view key, std::string_view value, network:
     STEPPE_TRY(out.mode, network::parse_bond_mode(value));
   } else {
     const std::vector<std::string_view> cards = split(value, ',');
-    if (!std::ranges::all_of(cards, device_name)) return Error(Code::kInvalid, "expected a bond's cards, such as bond eth0,eth1");
+    if (!std::ranges::all_of(cards, device_name)) return Error(Code::kInvalid, "expected a bond's network cards, such as bond eth0,eth1");
     out.bond.assign(cards.begin(), cards.end());
   }
   return {};
@@ -85,7 +85,7 @@ Result<ConsoleLine> read_address(const std::vector<std::string_view>& words) {
     if (i + 1 == words.size()) return Error(Code::kInvalid, std::format("\"{}\" wants a value", shown(words[i])));
     STEPPE_TRY_VOID(take_pair(words[i], words[i + 1], out));
   }
-  if (!out.uplink.bond.empty() && !out.link.match.name.empty()) return Error(Code::kInvalid, "name either a device or a bond's cards");
+  if (!out.uplink.bond.empty() && !out.link.match.name.empty()) return Error(Code::kInvalid, "name either a device or a bond's network cards");
   if (out.uplink.bond.empty() && std::ranges::contains(words, std::string_view("mode"))) return Error(Code::kInvalid, "a mode needs a bond, such as bond eth0,eth1");
   return out;
 }

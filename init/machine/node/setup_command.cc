@@ -94,7 +94,7 @@ void describe_extensions(json::Writer& out, const upgrade::Manifest& manifest) {
   const std::set<std::string> suggested = suggested_extensions("/");
   std::set<std::string> names = suggested;
   for (const upgrade::Extension& extension : manifest.extensions) names.insert(extension.name);
-  // `nvidia` brings the flavour that the cards need.
+  // `nvidia` brings the flavour that the GPUs need.
   for (const std::string_view flavour : {extension::kNvidiaOpen, extension::kNvidiaClosed})
     names.erase(std::string(flavour));
 

@@ -145,7 +145,7 @@ void BoardSensors::examine(MonoTime now, std::vector<Fault>& out) {
   if (!has_voltage_alarm()) note_pi_throttled(ask_pi_throttled(root_).value_or(0), now);
   if (dipped_ && now - *dipped_ < kDipRemembered) {
     out.push_back({FaultKind::kUndervoltage, "board",
-                   "the board's voltage has been too low, which slows it down and can damage what is on its card"});
+                   "the board's voltage has been too low, which slows it down and can damage what is on its SD card"});
   }
 }
 

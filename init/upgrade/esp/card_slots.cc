@@ -40,7 +40,7 @@ Result<> sync_and_compare(upgrade::SlotDirectory& side, const std::string& name,
   STEPPE_TRY_VOID(side.sync_file(name));
   STEPPE_TRY_VOID(side.drop_caches(name));
   STEPPE_TRY(const upgrade::Digest found, upgrade::digest_of(side, name, size));
-  if (found != digest) return {Code::kCorrupt, name + " reads back with other bytes: the card is faulty"};
+  if (found != digest) return {Code::kCorrupt, name + " reads back with other bytes: the SD card is faulty"};
   return {};
 }
 

@@ -128,11 +128,11 @@ until_text "all cards recover" '^6$' eval 'node_status | grep -c "/gpu/.* true "
 
 profiles() { steppe var put -force steppe/gpu-profiles "$@" >/dev/null; }
 profiles "fast=cards=GPU-1, power_limit_watts=500"
-until_text "a profile outside the card's range is refused" '0000:01:00.0: profile "fast" is refused: power_limit_watts = 500 is outside the card.s range of 100 to 370; the card has the earlier profile "quiet"' node_status
+until_text "a profile outside the GPU's range is refused" '0000:01:00.0: profile "fast" is refused: power_limit_watts = 500 is outside the GPU.s range of 100 to 370; the GPU has the earlier profile "quiet"' node_status
 profiles "fast=cards=GPU-1, watts=500"
 until_text "and so is one with a wrong key" 'profile of the cluster is refused: .*watts' node_events
 profiles "fast=cards=GPU-1, memory_clock_mhz=5001"
-until_text "one that the driver does not take is reverted" 'profile "fast" failed its trial and was reverted \(memory_clock_mhz = 5001: the card does not support it' node_status
+until_text "one that the driver does not take is reverted" 'profile "fast" failed its trial and was reverted \(memory_clock_mhz = 5001: the GPU does not support it' node_status
 profiles "fast=cards=GPU-1, power_limit_watts=300, memory_offset_mhz=3000"
 until_text "a profile under which the card faults is reverted" 'profile "fast" failed its trial and was reverted \(its driver reports Xid 62' node_status
 until_text "and the card has the earlier one" '^220000 1400 70 1 1 0$' settings 1

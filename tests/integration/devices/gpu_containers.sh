@@ -32,7 +32,7 @@ ends() { until_text "$1 ends" '^complete$' status_of "$1" >/dev/null; }
 expect_text "a node publishes its version of CUDA" 'gpu.cuda_version += 1[23]\.[04]$' node_status -verbose
 write_job old "$(image=cuda:13 script true)" "$geforce"
 expect_text "a plan names the driver that an image needs" \
-  'needs CUDA 13.0 \(NVIDIA.s driver 580 or later\), and the card has CUDA 12.4, driver 550' steppe job plan "$work/old.hcl"
+  'needs CUDA 13.0 \(NVIDIA.s driver 580 or later\), and the GPU has CUDA 12.4, driver 550' steppe job plan "$work/old.hcl"
 
 job served "$(image=cuda:13 script "$report; sleep 600")" "$(wants nvidia/gpu)"
 prints "the image goes to a card that takes its own library" served "^linked: the image's libcuda on GPU-2$"

@@ -8,7 +8,7 @@ form_cluster s1 c1
 for name in ipmi socket; do must steppe job run -detach /src/docs/examples/$name.nomad.hcl; done
 
 expect_text "a job has to exist" 'has no job "pdu"' machine power set c1 -job pdu
-expect_text "and to get the meta that it requires" 'add -meta host=VALUE' machine power set c1 -job socket
+expect_text "and to get the meta that it requires" 'requires the meta host' machine power set c1 -job socket
 expect_text "but no other" 'takes no meta "port"' machine power set c1 -job socket -meta host=a -meta port=1
 
 mkdir socket
