@@ -243,6 +243,8 @@ void add_token(const schema::ACLToken& token, schema::Change& change) {
 
 std::string clipped(std::string_view text) {
   std::string out(text.substr(0, kLongestText));
+  if (std::ranges::all_of(out, [](char c) { return c >= ' ' && c <= '~'; })) return out;
+
   std::ranges::replace_if(out, [](unsigned char c) { return c < ' '; }, ' ');
   if (!is_utf8(out)) out = to_utf8(out);
   return out;
@@ -258,7 +260,7 @@ void add_word(std::string& text, std::string_view word) {
 
 void describe_request(const endpoint::Row& row, const Message& request, schema::ChangeDraft& draft) {
   schema::Change& change = *draft.mutable_change();
-  change.set_action(std::string(row.name));
+  change.mutable_action()->assign(row.name);
   change.set_namespace_(namespace_of(row, request));
 
   const auto* reflection = request.GetReflection();

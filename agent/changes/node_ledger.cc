@@ -12,14 +12,14 @@ constexpr Duration kFirstRetry = std::chrono::seconds(1), kLongestRetry = std::c
 
 }  // namespace
 
-void NodeLedger::add(schema::ChangeDraft draft) {
+void NodeLedger::add(schema::ChangeDraft& draft) {
   const size_t room = draft.change().kind() == "refusal" ? kMostWaiting / 2 : kMostWaiting;
   if (waiting_.size() >= room) {
     ++dropped_;
     return;
   }
 
-  waiting_.push_back({std::move(draft), loop_.now()});
+  waiting_.push_back({draft, loop_.now()});
   added_.set();
 }
 

@@ -25,7 +25,7 @@ class NodeLedger final : public Ledger {
       : loop_(loop), servers_(servers), logger_(std::move(logger)), node_(std::move(node)) {}
 
   void name(schema::ChangeDraft&) override {}
-  void add(schema::ChangeDraft draft) override;
+  void add(schema::ChangeDraft& draft) override;
   bool settles_at_once() const override { return !is_failing_; }
   io::Task<void> settle() override;
 

@@ -267,9 +267,9 @@ bool Recorder::note_reply(Pending& pending, const endpoint::Message& reply) {
   if (!is_done) draft.mutable_change()->set_kind("refusal");
 
   if (pending.row.method == endpoint::Method::kFolderApply) {
-    for (schema::ChangeDraft& of_job : drafts_of_folder(reply, draft)) note(std::move(of_job));
+    for (schema::ChangeDraft& of_job : drafts_of_folder(reply, draft)) note(of_job);
   }
-  return note(std::move(draft));
+  return note(draft);
 }
 
 bool Recorder::note_failure(Pending& pending, const endpoint::Failure& failure) {
@@ -284,7 +284,7 @@ bool Recorder::note_failure(Pending& pending, const endpoint::Failure& failure) 
   return note(*pending.draft);
 }
 
-bool Recorder::note(schema::ChangeDraft draft) {
+bool Recorder::note(schema::ChangeDraft& draft) {
   const bool is_refusal = draft.change().kind() == "refusal";
   if (is_refusal || draft.change().kind() == "secret") {
     repeating_.set();
@@ -293,7 +293,7 @@ bool Recorder::note(schema::ChangeDraft draft) {
 
   Ledger& ledger = ledger_();
   const bool waits = !is_refusal && ledger.settles_at_once();
-  ledger.add(std::move(draft));
+  ledger.add(draft);
   return waits;
 }
 
@@ -303,7 +303,7 @@ io::Task<void> Recorder::run(std::stop_token stop) {
     (void)co_await io::sleep_for(loop_, kRepeatPeriod, stop);
 
     repeating_.reset();
-    for (schema::ChangeDraft& draft : repeats_->take()) ledger_().add(std::move(draft));
+    for (schema::ChangeDraft& draft : repeats_->take()) ledger_().add(draft);
   }
 }
 

@@ -21,7 +21,8 @@ class Ledger {
 
   // Turns the draft's ids into names. It is called before the call, which may delete what they name.
   virtual void name(schema::ChangeDraft& draft) = 0;
-  virtual void add(schema::ChangeDraft draft) = 0;
+  // It may change the draft. Moving one would go through reflection, as these messages are compiled for size.
+  virtual void add(schema::ChangeDraft& draft) = 0;
   // Whether an answer should wait for settle(). It should not in a burst of changes, whose rate that would halve.
   virtual bool settles_at_once() const = 0;
   // Returns when what was added is on a server's disk, or after a second.
@@ -57,7 +58,7 @@ class Recorder {
   // These return whether the answer should wait for the ledger.
   bool note_reply(Pending& pending, const endpoint::Message& reply);
   bool note_failure(Pending& pending, const endpoint::Failure& failure);
-  bool note(schema::ChangeDraft draft);
+  bool note(schema::ChangeDraft& draft);
 
   io::Loop& loop_;
   const endpoint::Resolver& resolver_;

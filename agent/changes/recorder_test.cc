@@ -105,7 +105,7 @@ class Handlers final : public endpoint::Caller {
 class RecorderTest : public testing::Test, public Ledger {
  protected:
   void name(schema::ChangeDraft&) override {}
-  void add(schema::ChangeDraft draft) override { drafts_.push_back(std::move(draft)); }
+  void add(schema::ChangeDraft& draft) override { drafts_.push_back(draft); }
   bool settles_at_once() const override { return true; }
   io::Task<void> settle() override {
     ++settles_;

@@ -80,7 +80,7 @@ class ServerLog final : public ChangeLog {
   }
 
   void name(schema::ChangeDraft& draft) override { names_.fill_in(core_.store.snapshot(), draft); }
-  void add(schema::ChangeDraft draft) override { keep(shelf_of(draft), *draft.mutable_change()); }
+  void add(schema::ChangeDraft& draft) override { keep(shelf_of(draft), *draft.mutable_change()); }
   bool settles_at_once() const override { return writer_.writes_at_once(); }
   io::Task<void> settle() override { return writer_.settle(io::Deadline::in(core_.loop, kSettleLimit)); }
 
