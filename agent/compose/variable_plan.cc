@@ -52,9 +52,9 @@ Result<VariablePlan> plan_variable(const Items& wanted, const Items& stored, con
 
   VariablePlan out;
   for (const auto& [base, value] : wanted) {
-    const auto same = std::ranges::find_if(stored, [&](const auto& item) {
-      return item.second == value && (item.first == base || item.first.starts_with(base + "__"));
-    });
+    const auto same = std::ranges::find_last_if(stored, [&](const auto& item) {
+                        return item.second == value && (item.first == base || item.first.starts_with(base + "__"));
+                      }).begin();
 
     std::string name = same == stored.end() ? base : same->first;
     const auto is_taken = [&] { return used.contains(name) || stored.contains(name) || out.items.contains(name); };
@@ -69,6 +69,23 @@ Result<VariablePlan> plan_variable(const Items& wanted, const Items& stored, con
   }
   for (const ItemNames& version : use.history) add_stored_items(version, stored, out.items);
   return out;
+}
+
+void set_for_all_versions(Items& stored, const std::string& name, const std::string& value) {
+  const auto record = stored.find(std::string(kGivenItem));
+  const auto is_version = [&](const std::string& item) {
+    if (record == stored.end() || !item.starts_with(name + "__")) return false;
+    const bool is_own_name = ("\n" + record->second).contains("\n" + item + " ");
+    return !is_own_name && parse_uint(std::string_view(item).substr(name.size() + 2)).ok();
+  };
+
+  bool has_versions = false;
+  for (auto& [item, held] : stored) {
+    if (!is_version(item)) continue;
+    held = value;
+    has_versions = true;
+  }
+  if (!has_versions || stored.contains(name)) stored[name] = value;
 }
 
 Result<VariablePlan> plan_keeping_direct_values(const Items& given, const Items& stored, ItemUse use) {

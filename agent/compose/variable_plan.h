@@ -32,8 +32,12 @@ struct VariablePlan {
 // The history is kept as far as it fits into a variable. kInvalid if the wanted and the needed items do not fit.
 Result<VariablePlan> plan_variable(const Items& wanted, const Items& stored, const ItemUse& use);
 
-// This item has a line "NAME CHECKSUM ITEM" for each value that the project's files last gave. No task reads it.
+// This item has a line "NAME CHECKSUM ITEM" for each value that the project's files last gave. The web UI's editor points ITEM at
+// the value that it has set, and gives a new line the checksum "-". No task reads it.
 inline constexpr std::string_view kGivenItem = "steppe_given";
+
+// Sets an item. In a project's variable that includes NAME__2 and so on, of which any version may read another.
+void set_for_all_versions(Items& stored, const std::string& name, const std::string& value);
 
 // Like plan_variable(), but an item that somebody has overwritten keeps that value until the files give a new one.
 Result<VariablePlan> plan_keeping_direct_values(const Items& given, const Items& stored, ItemUse use);

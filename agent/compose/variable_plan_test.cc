@@ -46,6 +46,20 @@ TEST(VariablePlan, AValueThatWasSetDirectlyStaysUntilTheFilesGiveANewOne) {
   EXPECT_EQ(again.items.at(again.names.at("A")), "third");
 }
 
+TEST(VariablePlan, ANewValueReachesAllVersionsOfAProjectsSecret) {
+  Items stored{{"A", "one"}, {"A__2", "two"}, {"A__3", "own"}, {"A__B", "other"}};
+  Items of_no_project = stored;
+  set_for_all_versions(of_no_project, "A", "new");
+  EXPECT_EQ(of_no_project.at("A__2"), "two");
+
+  const std::string record = "A e3069283 A__2\nA__3 - A__3\n";
+  stored["steppe_given"] = record;
+  set_for_all_versions(stored, "A", "new");
+  EXPECT_EQ(stored,
+            (Items{{"A", "new"}, {"A__2", "new"}, {"A__3", "own"}, {"A__B", "other"}, {"steppe_given", record}}));
+  EXPECT_EQ(plan_keeping_direct_values({{"A", "123456789"}}, stored, {}).value().names.at("A"), "A__2");
+}
+
 TEST(VariablePlan, AValueCannotTakeTheNameOfTheRecord) {
   const VariablePlan plan = plan_keeping_direct_values({{"steppe_given", "mine"}}, {}, {}).value();
   EXPECT_EQ(plan.items.at(plan.names.at("steppe_given")), "mine");

@@ -14,6 +14,7 @@
 #include "agent/cli/core/terminal.h"
 #include "agent/cli/tenancy/commands.h"
 #include "agent/cli/tenancy/variable_readers.h"
+#include "agent/compose/variable_plan.h"
 #include "agent/model/advice/command_line.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
@@ -397,7 +398,7 @@ io::Task<Result<std::optional<Draft>>> try_patch(Context& context, Draft patch, 
   for (const std::string& key : removed) {
     if (draft->items.erase(key) == 0) co_return Error(Code::kNotFound, std::format("it has no item \"{}\"", key));
   }
-  for (const auto& [key, value] : patch.items) draft->items[key] = value;
+  for (const auto& [key, value] : patch.items) compose::set_for_all_versions(draft->items, key, value);
   if (draft->items.empty()) co_return Error(Code::kInvalid, "no item would remain: `var purge` deletes a variable");
 
   http::Query query = in_space(draft->space);

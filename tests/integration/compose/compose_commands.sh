@@ -88,7 +88,7 @@ expect "and the others have run all along" test "$web" = "$(compose ps -q web)"
 
 must compose up
 expect_text "an unchanged up accepts a completed service" 'Nothing has changed' compose up
-must steppe var patch nomad/jobs/shop/db/db WORD__2=rotated
+must steppe var patch nomad/jobs/shop/db/db WORD=rotated
 expect_text "up keeps a value that was set in the cluster" 'WORD keeps the value that was set in nomad/jobs/shop/db/db' compose up db
 must compose restart db
 expect_text "which the service gets" '^rotated$' compose exec db sh -c 'echo $WORD'

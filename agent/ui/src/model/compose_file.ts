@@ -45,7 +45,7 @@ export const isCompose = (source: string) => /^\uFEFF?[ \t]*services:/m.test(sou
 
 /** Matches an item's name where a task reads it. */
 const ITEM = /(\$\{secret\.compose\.|" \}\}\{\{ \.)(\w+)(?=\}|\.Value)/g;
-/** By this item, `compose up` knows the values that were set directly. */
+/** By this item, `compose up` knows the values that were set in the cluster (compose/variable_plan.h). */
 const GIVEN = "steppe_given";
 const inOrder = (items: Items) => JSON.stringify(Object.entries(items).sort());
 
@@ -65,11 +65,18 @@ async function itemsInUse(id: string, namespace: string) {
   );
 }
 
+/** Makes an unchanged `compose up` keep the items that this edit has chosen. */
+function pointGivenAt(names: Map<string, string>, record = "") {
+  const lines = record.split("\n").map((line) => line.split(" "));
+  const checksums = new Map(lines.map(([name, checksum]) => [name, checksum]));
+  return [...names].map(([name, item]) => `${name} ${checksums.get(name) ?? "-"} ${item}\n`).join("");
+}
+
 function planVariable(wanted: Items, stored: Items, isRead: (item: string) => boolean) {
   const items = Object.fromEntries(Object.entries(stored).filter(([name]) => name === GIVEN || isRead(name)));
   const names = new Map<string, string>();
   for (const [base, value] of Object.entries(wanted)) {
-    const same = Object.keys(stored).find(
+    const same = Object.keys(stored).findLast(
       (name) => stored[name] === value && (name === base || name.startsWith(`${base}__`)),
     );
     let name = same ?? base;
@@ -78,6 +85,9 @@ function planVariable(wanted: Items, stored: Items, isRead: (item: string) => bo
     names.set(base, name);
     items[name] = value;
   }
+
+  const hasVersions = [...names].some(([base, name]) => name !== base);
+  if (!names.has(GIVEN) && (hasVersions || GIVEN in stored)) items[GIVEN] = pointGivenAt(names, stored[GIVEN]);
   return { names, items };
 }
 
@@ -172,15 +182,20 @@ async function store(write: Write) {
   write.ModifyIndex = (await writeVariable(write, write.Items)).ModifyIndex;
 }
 
+function asOvertaken(error: unknown) {
+  if (!(error instanceof ApiError) || error.status !== 409) return error as Error;
+  return new ApiError(409, "Somebody else has changed the project since this plan, so it was not run. Plan again.");
+}
+
 /** Fails if a variable has changed since the plan. It may be repeated, and changes nothing that a version reads. */
 export async function storeProject({ writes, kept }: Project) {
-  for (const write of writes) await store(write);
+  for (const write of writes) await store(write).catch((error) => Promise.reject(asOvertaken(error)));
 
   // Without the right, or for a file that is too large, the editor later shows the job instead.
   try {
     if (Object.keys(kept.Items).length > 0) await store(kept);
     else if (kept.ModifyIndex) await deleteVariable(kept);
   } catch (error) {
-    if (!isRefusal(error)) throw error;
+    if (!isRefusal(error)) throw asOvertaken(error);
   }
 }

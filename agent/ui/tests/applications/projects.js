@@ -99,6 +99,20 @@ await runSteps({
     await open("jobs/blog@default/edit");
     assert.match(await env.inputValue(), /first/);
     await see("MOOD: first");
+  },
+  async "an unchanged `compose up` keeps the secret that the editor has set, and `var patch` reaches it"() {
+    const steppe = (...words) =>
+      execFileSync(`${process.env.STEPPE_BIN}/steppe`, words, { cwd: "blog", stdio: "pipe" });
+    steppe("var", "patch", "nomad/jobs/blog/web/web", "API_KEY=leaked");
+    await open("jobs/blog@default/edit");
+    await env.fill("API_KEY=fresh");
+    await plan();
+    await run("blog");
+
+    steppe("compose", "up");
+    assert.equal(await keyInUse("blog"), "fresh");
+    steppe("var", "patch", "nomad/jobs/blog/web/web", "API_KEY=patched");
+    assert.equal(await keyInUse("blog"), "patched");
     await purge("blog");
   },
   async "a purged project behaves the same when it is run again"() {
