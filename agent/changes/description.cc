@@ -8,6 +8,7 @@
 #include "agent/endpoint/dispatcher.h"
 #include "agent/endpoint/router.h"
 #include "agent/schema/acl.pb.h"
+#include "agent/schema/backup_repositories.pb.h"
 #include "agent/schema/enrollment.pb.h"
 #include "agent/schema/folders.pb.h"
 #include "agent/schema/hosts.pb.h"
@@ -199,6 +200,9 @@ std::string drain_in_words(const schema::NodeUpdateDrainRequest& request) {
 void add_settings(endpoint::Method method, const Message& request, std::string& detail) {
   if (method == endpoint::Method::kNodeUpdateDrain) {
     add_word(detail, drain_in_words(static_cast<const schema::NodeUpdateDrainRequest&>(request)));
+  } else if (method == endpoint::Method::kBackupSetup) {
+    if (!static_cast<const schema::BackupSetupRequest&>(request).keys().next_secret().empty())
+      add_word(detail, "new-secret");
   } else if (method == endpoint::Method::kClusterSetSettings) {
     const auto& values = static_cast<const schema::ClusterSettingsRequest&>(request).values();
     for (const auto& [name, value] : std::map<std::string, std::string>(values.begin(), values.end())) {

@@ -269,6 +269,12 @@ bool Recorder::note_reply(Pending& pending, const endpoint::Message& reply) {
   if (pending.row.method == endpoint::Method::kFolderApply) {
     for (schema::ChangeDraft& of_job : drafts_of_folder(reply, draft)) note(of_job);
   }
+  if (pending.row.method == endpoint::Method::kBackupSetup && is_given(reply, "secret")) {
+    schema::ChangeDraft of_secret = draft;
+    of_secret.mutable_change()->set_kind("secret");
+    of_secret.mutable_change()->set_object("the backups' secret");
+    note(of_secret);
+  }
   return note(draft);
 }
 

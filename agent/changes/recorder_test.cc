@@ -162,7 +162,10 @@ TEST_F(RecorderTest, EachWriteOfTheMethodTableHasARecordWithoutSecrets) {
     std::vector<schema::ChangeDraft> made = ask_with_secrets(row.method);
     if (row.kind == endpoint::Kind::kWrite && has_route(row.method)) {
       ++writes;
-      EXPECT_EQ(made.size(), is_among(kChangeNothing, row.name) ? 0U : 1U) << row.name;
+      const auto is_no_read = [](const schema::ChangeDraft& one) { return one.change().kind() != "secret"; };
+      const auto count =
+          row.method == Method::kBackupSetup ? std::ranges::count_if(made, is_no_read) : std::ssize(made);
+      EXPECT_EQ(count, is_among(kChangeNothing, row.name) ? 0 : 1) << row.name;
     }
 
     handlers_.failure = endpoint::Failure(403, Code::kDenied, kPlanted);
@@ -214,6 +217,10 @@ TEST_F(RecorderTest, ShellsAndReadsOfSecretsHaveRecords) {
   for (const Method method : {Method::kVariablesRead, Method::kKvRead, Method::kOperatorSnapshotSave})
     EXPECT_EQ(ask_with_secrets(method).at(0).change().kind(), "secret");
   EXPECT_EQ(settles_, 6);
+
+  const std::vector<schema::ChangeDraft> of_backups = ask_with_secrets(Method::kBackupSetup);
+  EXPECT_EQ(of_backups.at(0).change().object(), "the backups' secret");
+  EXPECT_TRUE(of_backups.at(1).change().detail().contains("new-secret"));
 
   EXPECT_TRUE(ask_with_secrets(Method::kJobList).empty());
   EXPECT_TRUE(ask_with_secrets(Method::kNodeUpdateStatus).empty());
