@@ -63,7 +63,7 @@ void examine_restores(const volumes::DataSet& set, WallTime now, Findings& out) 
                              : "restore again from the backups in " + steps::show_backups();
     out.add(kRestoreFailed, row.instance(),
             {std::format("the restore of {} has failed: {}", row.instance(), one_line(restore.error(), 400)),
-             "correct that and " + again + ". To go on with the data that it has, run " + steps::dismiss_restore(job)});
+             "correct that and " + again + ". Or go on with the data that it has: " + steps::dismiss_restore(job)});
   }
 }
 

@@ -203,8 +203,11 @@ io::Task<Result<schema::BackupProgress>> BackupContext::follow(schema::BackupOrd
     }
 
     const bool gone = node_is_gone(core.store.snapshot(), order.node_id());
-    if (!is_passing(asked.error()) || gone || core.loop.now() - heard > kNodeSilenceLimit)
-      co_return Error(asked.error());
+    if (!is_passing(asked.error())) co_return Error(asked.error());
+    if (gone || core.loop.now() - heard > kNodeSilenceLimit) {
+      core.log.warn("a node has stopped answering during a run of restic", {{"error", asked.error().message()}});
+      co_return Error(asked.error().code(), "it has stopped answering");
+    }
     // A dump must not be loaded twice, by an agent that has restarted.
     if (order.action() == schema::BackupOrder::LOAD && asked.error().code() != Code::kUnavailable) order.set_poll(true);
     STEPPE_CO_TRY_VOID(co_await io::sleep_for(core.loop, std::chrono::seconds(1), stop));

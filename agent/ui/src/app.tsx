@@ -41,7 +41,7 @@ function Settings() {
         </select>
       )}
       <select aria-label="Theme" value={useSignal(theme)} onChange={(e) => theme.set(e.currentTarget.value)}>
-        <option value="">Auto theme</option>
+        <option value="">Auto</option>
         <option value="light">Light</option>
         <option value="dark">Dark</option>
       </select>

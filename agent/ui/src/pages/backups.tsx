@@ -101,7 +101,7 @@ function RepositoryTable({ rows, query = "" }: { rows: Repository[]; query?: str
         { name: "Latest", cell: (row) => <Ago time={row.Latest?.Time} /> },
         { name: "Size", cell: (row) => row.Latest && bytes(row.Latest.Bytes), wide: true },
         { name: "Checked", cell: (row) => (row.CheckError ? "failed" : <Ago time={row.CheckedAt} />), wide: true },
-        { name: "Restored", cell: (row) => <Ago time={row.RestoredAt} /> },
+        { name: "Last good restore", cell: (row) => <Ago time={row.RestoredAt} /> },
       ]}
     />
   );
@@ -184,9 +184,18 @@ function JobBackups({ id, namespace }: { id: string; namespace: string }) {
 }
 
 function ClusterBackups() {
+  const live = useLive<BackupStatus>(BACKUP_ROUTE, { poll: 2000 });
+  if (live.error?.status === 403)
+    return (
+      <Page title="Backups">
+        <Empty title="You may not read the whole cluster's backups">
+          For those of one job, open it under <a href="jobs">Jobs</a> and press Show backups.
+        </Empty>
+      </Page>
+    );
   return (
     <Page title="Backups">
-      <Loaded live={useLive<BackupStatus>(BACKUP_ROUTE, { poll: 2000 })} what="the backups">
+      <Loaded live={live} what="the backups">
         {(overview) =>
           overview.Settings ? (
             <Schedule of={overview} />

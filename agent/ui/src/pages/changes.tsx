@@ -74,7 +74,7 @@ const COLUMNS: Column<Change>[] = [
     cell: (change) => (
       <>
         <span class={`status ${toneOf(change)}`}>{change.Result}</span>
-        {change.Count && <small>{change.Count.toLocaleString("en")} more within a minute</small>}
+        {change.Count && <small>{change.Count.toLocaleString("en")} more in the minute before</small>}
       </>
     ),
   },

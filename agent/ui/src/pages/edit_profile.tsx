@@ -53,7 +53,12 @@ interface Edit {
 function consequencesOf(plan: Plan, name: string, { base }: Edit): Consequence[] {
   const list: Consequence[] = [];
   const isRenamed = !!name && plan.Name !== name;
-  if (isRenamed) list.push({ tone: "warn", text: `The new name makes a new profile beside ${name}.` });
+  if (isRenamed)
+    list.push({
+      tone: "warn",
+      text: `The new name makes a new profile beside ${name}.`,
+      when: ({ former }) => former !== DELETE,
+    });
 
   const unseen = plan.Version - 1;
   if (unseen > (isRenamed ? 0 : base)) {

@@ -8,6 +8,7 @@ import { Ago, Card, Facts, Loaded, Notice, Page, Status } from "../parts/basics"
 import { type ProfileMachine, ProfileMachines } from "../parts/profile_machines";
 import { Table } from "../parts/table";
 import { go, type PageProps } from "../router";
+import { Sentence } from "../parts/sentence";
 
 interface Version {
   Version: number;
@@ -70,7 +71,7 @@ function Failure({ status: { Profile, Target } }: { status: ProfileStatus }) {
   if (Profile.Deleted || newest?.Status !== "failed") return null;
   return (
     <Notice tone="bad">
-      <strong>Version {newest.Version} has failed.</strong> {newest.Failure}
+      <strong>Version {newest.Version} has failed.</strong> <Sentence text={newest.Failure} />
       {Target > 0 && <div>The machines keep version {Target}.</div>}
     </Notice>
   );
@@ -97,7 +98,7 @@ function Versions({ status: { Profile, Target }, allowed }: { status: ProfileSta
         { name: "Status", cell: (v) => <Status of={v.Status} /> },
         { name: "Image", cell: (v) => v.Spec.Image, wide: true },
         { name: "Applied", cell: (v) => <Ago time={v.CreateTime} />, wide: true },
-        { name: "Details", cell: (v) => v.Failure },
+        { name: "Details", cell: (v) => <Sentence text={v.Failure} /> },
         { name: "Actions", cell: (v) => v.Version !== Target && revert(v) },
       ]}
     />

@@ -8,6 +8,7 @@ import { durationOf, isDuration } from "../model/duration";
 import { Signal, useSignal } from "../signal";
 import { Consequences, type Forecast, useForecast } from "./consequences";
 import { HarmDialog } from "./harms";
+import { Sentence } from "./sentence";
 
 export interface Field {
   name: string;
@@ -171,6 +172,9 @@ function Dialog({ label, run, kind, ask, text, fields, forecast, done }: Props) 
     if (hasLapsed) dialog.current?.close();
     else dialog.current?.showModal();
   }, [hasLapsed]);
+  useLayoutEffect(() => {
+    if (state.error) dialog.current?.scrollTo(0, dialog.current.scrollHeight);
+  }, [state]);
 
   const submit = async (form: HTMLFormElement) => {
     const announce = announcer();
@@ -205,7 +209,7 @@ function Dialog({ label, run, kind, ask, text, fields, forecast, done }: Props) 
         <Consequences of={consequences.list} values={values} />
         {state.error && (
           <div class="notice bad lines" role="alert">
-            {state.error}
+            <Sentence text={state.error} />
           </div>
         )}
         <div class="row end">

@@ -5,14 +5,10 @@ import { toneOf } from "../model/status";
 import { allocationLink, jobLink, nodeLink } from "../router";
 import { Ago, Notice, Status, Text } from "./basics";
 import { Step } from "./next_steps";
+import { Sentence } from "./sentence";
 
 const SHOWN_OF_ONE_KIND = 3;
 const OF_THE_INGRESS = ["certificate-missing", "certificate-expiring", "name-misdirected"];
-
-/** The servers put keys between backticks. */
-const Sentence = ({ text }: { text: string }) => (
-  <>{text.split(/`([^`]*)`/).map((part, i) => (i % 2 ? <code>{part}</code> : part))}</>
-);
 
 /** Without `acts`, as for a prediction, a button is only named. */
 export function Advice({ of, acts }: { of: Condition; acts?: boolean }) {

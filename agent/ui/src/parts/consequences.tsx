@@ -3,6 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { messageOf } from "../api/http";
 import type { Tone } from "../model/status";
 import type { Values } from "./action";
+import { Sentence } from "./sentence";
 
 export interface Consequence {
   text: string;
@@ -48,7 +49,7 @@ export function Consequences({ of, values = {} }: { of?: Consequence[]; values?:
     .filter((one) => one.when?.(values) ?? true)
     .map(({ text, tone }) => (
       <div class={`notice ${tone}`} key={text}>
-        {text}
+        <Sentence text={text} />
       </div>
     ));
 }

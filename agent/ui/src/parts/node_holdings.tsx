@@ -22,8 +22,10 @@ function NodeHoldings({ id, shown }: { id: string; shown: { current: Harm[] | un
   const volumes = Object.keys(node?.HostVolumes ?? {});
   const notes = [
     ...textsOf("current", "old"),
-    held.length > 0 ? "The files stay on its disk, out of the cluster's reach." : "No job has its data on this node.",
-    ...(volumes.length > 0 ? [`Its host volumes: ${volumes.join(", ")}.`] : []),
+    held.length > 0
+      ? "The files stay on the node's disk, out of the cluster's reach."
+      : "No job has its data on this node.",
+    ...(volumes.length > 0 ? [`The node's host volumes: ${volumes.join(", ")}.`] : []),
     ...(seesAll ? [] : ["Jobs that your token may not read are left out."]),
   ];
   return (

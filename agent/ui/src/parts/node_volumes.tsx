@@ -136,7 +136,13 @@ function Users({ row }: { row: Row }) {
   );
 }
 
-function Removal({ row: { name, nodeId, node, isOrphan, dynamic, usage }, stake }: { row: Row; stake?: Stake }) {
+function Removal({
+  row: { name, nodeId, nodeName, node, isOrphan, dynamic, usage },
+  stake,
+}: {
+  row: Row;
+  stake?: Stake;
+}) {
   const space = dynamic?.Namespace ?? usage?.Namespace;
   const rights = useRights(space || "default");
   if (!space) return null;
@@ -149,6 +155,7 @@ function Removal({ row: { name, nodeId, node, isOrphan, dynamic, usage }, stake 
     return (
       <DeleteVolume
         name={name}
+        node={nodeName}
         path={api`/v1/volume/host/${dynamic.ID}?namespace=${space}`}
         allowed={rights.has("host-volume-delete")}
         stake={stake}
@@ -157,6 +164,7 @@ function Removal({ row: { name, nodeId, node, isOrphan, dynamic, usage }, stake 
   return (
     <DeleteVolume
       name={name}
+      node={nodeName}
       path={api`/v1/client/containers/volume/${name}?namespace=${space}&node_id=${nodeId}`}
       allowed={rights.has("host-volume-delete") || (rights.has("node:write") && rights.has("submit-job"))}
       stake={stake}

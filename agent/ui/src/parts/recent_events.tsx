@@ -98,6 +98,7 @@ function useEvents(topics: string): [string, Entry][] | undefined {
   useEffect(() => {
     const abort = new AbortController();
     const entries = new Map<string, Entry>(); // oldest first
+    const lastTexts = new Map<string, string>(); // by object, which may return to an earlier state
     let index = 0;
     let drawn = -1;
     let latest: Entry["time"];
@@ -106,14 +107,16 @@ function useEvents(topics: string): [string, Entry][] | undefined {
       index = batch.Index ?? index;
       for (const event of batch.Events ?? []) {
         const entry = describe(event.Payload);
-        const key = `${event.Key} ${entry?.text}`;
-        if (entry && !entries.has(key)) {
+        if (entry && lastTexts.get(event.Key) !== entry.text) {
+          const key = `${index} ${event.Key} ${entry.text}`;
+          lastTexts.set(event.Key, entry.text);
           // An event without a time of its own happened after those before it.
           latest = milliseconds(entry.time) > milliseconds(latest) ? entry.time : latest;
           entries.set(key, { ...entry, order: milliseconds(entry.time ?? latest) });
         }
       }
       for (const key of [...entries.keys()].slice(0, -10 * KEPT)) entries.delete(key);
+      for (const key of [...lastTexts.keys()].slice(0, -10 * KEPT)) lastTexts.delete(key);
     };
     void (async () => {
       while (!abort.signal.aborted) {

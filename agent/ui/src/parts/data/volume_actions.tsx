@@ -34,13 +34,14 @@ async function checkUnchanged({ nodeId, shown, pick }: Stake) {
 
 interface Deletion {
   name: string;
+  node?: string;
   path: string;
   allowed: boolean;
   stake?: Stake;
 }
 
 /** The name must be typed, because the data is gone for good. */
-export function DeleteVolume({ name, path, allowed, stake }: Deletion) {
+export function DeleteVolume({ name, node, path, allowed, stake }: Deletion) {
   const run = async ({ typed }: Values) => {
     if (typed !== name) throw new Error(`Type ${name} to delete it.`);
     if (stake) await checkUnchanged(stake);
@@ -51,7 +52,7 @@ export function DeleteVolume({ name, path, allowed, stake }: Deletion) {
       label="Delete"
       kind="danger"
       allowed={allowed}
-      ask={`Delete volume ${name}?`}
+      ask={`Delete volume ${name}${node ? ` on ${node}` : ""}?`}
       text={
         <>
           <Sentences of={stake?.shown ?? []} tone="bad" />

@@ -48,7 +48,7 @@ const fieldsFor = (servers?: number): Field[] => [
     label: "Expires after",
     type: "duration",
     words: ["never"],
-    hint: "Such as 8h or 30d; by default 1h for a server and 24h for others. Diskless machines need never.",
+    hint: "Such as 8h or 30d; by default 1h for a server and 24h for others. For diskless machines, type “never”.",
   },
   { name: "machines", label: "Machines", type: "number", value: 1, required: true, when: expires },
   { name: "description", label: "Description" },

@@ -90,7 +90,16 @@ export function NodeMeta({ node }: { node: Node }) {
         rowKey={([key]) => key}
         empty={<Empty title="No metadata" />}
         columns={[
-          { name: "Key", cell: ([key]) => <span class="anywhere">{key}</span> },
+          {
+            name: "Key",
+            cell: ([key]) =>
+              key.split(/(?<=[._])/).map((part) => (
+                <>
+                  {part}
+                  <wbr />
+                </>
+              )),
+          },
           { name: "Value", cell: ([key, value]) => <span class="anywhere">{valueOf(key, value)}</span> },
           { name: "Actions", cell: ([key, value]) => value !== null && actions(key, value) },
         ]}
