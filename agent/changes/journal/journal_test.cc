@@ -270,22 +270,5 @@ TEST(ChangeJournal, ReadsFormat1) {
   EXPECT_EQ(read.size(), 4U);
 }
 
-TEST(Writer, ALineIsTheJsonOfItsRecord) {
-  Shelves shelves;
-  schema::Change change;
-  const auto* type = change.GetDescriptor();
-  const auto* reflection = change.GetReflection();
-  for (int i = 0; i < type->field_count(); ++i) {
-    const auto* field = type->field(i);
-    const std::string text = std::format("\"<{}>\n", i);
-    if (field->is_repeated()) reflection->AddString(&change, field, text);
-    else if (field->cpp_type() == field->CPPTYPE_STRING) reflection->SetString(&change, field, text);
-    else reflection->SetInt64(&change, field, i);
-
-    const std::string line(shelves.writer->add(Shelf::kPeople, change));
-    EXPECT_EQ(line, schema::write_json(change)) << field->name();
-  }
-}
-
 }  // namespace
 }  // namespace steppe::changes

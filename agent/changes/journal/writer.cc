@@ -2,62 +2,20 @@
 
 #include <algorithm>
 
-#include "init/json/writer.h"
+#include "agent/schema/codec.h"
 
 namespace steppe::changes {
 namespace {
 
 constexpr Duration kFailurePause = std::chrono::seconds(5), kIdleTrimPeriod = std::chrono::hours(1);
 
-// Gives what schema::write_json() does, whose reflection would be a quarter of a record's cost. A test compares them.
-void write_record(const schema::Change& change, std::string& line) {
-  json::Writer writer(&line);
-  const auto always = [&](std::string_view key, const std::string& text) {
-    writer.quoted_key(key);
-    writer.text(text);
-  };
-  const auto if_given = [&](std::string_view key, const std::string& text) {
-    if (!text.empty()) always(key, text);
-  };
-
-  writer.begin_object();
-  writer.quoted_key(R"("Time":)");
-  writer.plain_text(format_rfc3339(WallTime{change.time()}));
-  always(R"("Kind":)", change.kind());
-  if_given(R"("Actor":)", change.actor());
-  if_given(R"("Token":)", change.token());
-  if_given(R"("Address":)", change.address());
-  if_given(R"("Via":)", change.via());
-  always(R"("Action":)", change.action());
-  if_given(R"("Namespace":)", change.namespace_());
-  if_given(R"("Object":)", change.object());
-  if_given(R"("Detail":)", change.detail());
-  always(R"("Result":)", change.result());
-  if (change.count() != 0) {
-    writer.quoted_key(R"("Count":)");
-    writer.integer(change.count());
-  }
-
-  if_given(R"("JobID":)", change.job_id());
-  if_given(R"("NodeID":)", change.node_id());
-  if (!change.variables().empty()) {
-    writer.quoted_key(R"("Variables":)");
-    writer.begin_array();
-    for (const std::string& path : change.variables()) writer.text(path);
-    writer.end_array();
-  }
-
-  if_given(R"("Severity":)", change.severity());
-  if_given(R"("Server":)", change.server());
-  writer.end_object();
-}
-
 }  // namespace
 
 std::string_view Writer::add(Shelf shelf, schema::Change& change) {
   change.set_time(loop_.wall().unix_ns);
   line_.clear();
-  write_record(change, line_);
+  json::Writer text(&line_);
+  schema::write_json(change, &text);
 
   std::string& lines = waiting_[static_cast<size_t>(shelf)];
   if (lines.size() < kMostWaitingBytes) lines.append(line_).push_back('\n');
