@@ -42,8 +42,9 @@ std::vector<std::string> undeclared_settings(const std::string& source) {
   std::vector<std::string> keys;
   std::string key;
   for (re2::StringPiece rest(source); RE2::FindAndConsume(&rest, kKey, &key);) {
-    // "steppe_version" is a tag of a server.
-    if (find(key) == nullptr && key != kRetiredEditionKey && key != "steppe_version") keys.push_back(key);
+    // These are a tag of a server, and an item of a project's variable.
+    const bool is_no_meta = key == "steppe_version" || key == "steppe_given";
+    if (find(key) == nullptr && key != kRetiredEditionKey && !is_no_meta) keys.push_back(key);
   }
   return keys;
 }

@@ -249,11 +249,11 @@ TEST_F(CardOverlays, OneThatUBootCannotApplyFailsTheTrial) {
 TEST_F(CardOverlays, AnOldCardAndAPcSayThatTheyTakeNone) {
   boot("");
   EXPECT_EQ(arguments_.at_start(i2c_).value(), Verdict::kNothing);
-  EXPECT_THAT(arguments_.problems(i2c_), ElementsAre(HasSubstr("write a new card")));
+  EXPECT_THAT(arguments_.problems(i2c_), ElementsAre(HasSubstr("write a new SD card")));
   EXPECT_THAT(arguments_.problems(none_), ElementsAre());
 
   tree_.write("proc/cmdline", "quiet");
-  EXPECT_THAT(arguments_.problems(i2c_), ElementsAre(HasSubstr("only a Raspberry Pi's card")));
+  EXPECT_THAT(arguments_.problems(i2c_), ElementsAre(HasSubstr("only a Raspberry Pi's SD card")));
 }
 
 }  // namespace
