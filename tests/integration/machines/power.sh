@@ -72,7 +72,7 @@ expect_text "a controller that is away gives its cause" "the controller $control
 : >bmc/controller.log
 start_controller bmc
 expect_text "so does another certificate" 'its certificate has changed' machine powercycle c2
-new_pin=$(grep -o -- '-pin sha256//[^)]*' "$work/out" | cut -d' ' -f2)
+new_pin=$(grep -o 'with the pin sha256//[^)]*' "$work/out" | cut -d' ' -f4)
 expect_text "also when the controller is set again" 'its certificate has changed' set_controller -password-file password
 expect "it has not been sent a request" not grep -q Systems bmc/controller.log
 expect "the new pin differs" test "$new_pin" != "$first_pin"
