@@ -3,9 +3,6 @@
 #include <algorithm>
 #include <format>
 
-#include "init/base/bytes.h"
-#include "init/base/text.h"
-
 namespace steppe::compose {
 namespace {
 
@@ -24,10 +21,6 @@ bool add_stored_items(const ItemNames& names, const Items& stored, Items& into) 
 
   into = std::move(more);
   return true;
-}
-
-std::string start_of_given_line(const std::string& name, const std::string& value) {
-  return std::format("{} {:08x} ", name, crc32c(as_bytes(value)));
 }
 
 }  // namespace
@@ -71,51 +64,38 @@ Result<VariablePlan> plan_variable(const Items& wanted, const Items& stored, con
   return out;
 }
 
-void set_for_all_versions(Items& stored, const std::string& name, const std::string& value) {
-  const auto record = stored.find(std::string(kGivenItem));
-  const auto is_version = [&](const std::string& item) {
-    if (record == stored.end() || !item.starts_with(name + "__")) return false;
-    const bool is_own_name = ("\n" + record->second).contains("\n" + item + " ");
-    return !is_own_name && parse_uint(std::string_view(item).substr(name.size() + 2)).ok();
-  };
-
+void set_for_all_versions(Items& stored, const ItemNames& given, const std::string& name, const std::string& value) {
   bool has_versions = false;
   for (auto& [item, held] : stored) {
-    if (!is_version(item)) continue;
+    if (!given.contains(name) || given.contains(item) || model::unnumbered_name(item) != name) continue;
     held = value;
     has_versions = true;
   }
   if (!has_versions || stored.contains(name)) stored[name] = value;
 }
 
-Result<VariablePlan> plan_keeping_direct_values(const Items& given, const Items& stored, ItemUse use) {
-  const std::string record_name(kGivenItem);
-  const auto record = stored.find(record_name);
-  Items items_by_line;
-  for (const std::string_view line : split(record == stored.end() ? std::string_view() : record->second, '\n')) {
-    const size_t item_at = line.rfind(' ') + 1;
-    items_by_line.emplace(line.substr(0, item_at), line.substr(item_at));
+Items direct_values(const Items& from_files, const schema::Variable& stored) {
+  Items out;
+  for (const schema::GivenValue& last : stored.given()) {
+    const auto now = from_files.find(last.name());
+    const auto held = stored.items().find(last.item());
+    if (now == from_files.end() || held == stored.items().end() || held->second == now->second) continue;
+
+    if (model::given_value(last.name(), now->second, last.item()).checksum() == last.checksum())
+      out[last.name()] = held->second;
   }
+  return out;
+}
 
-  Items wanted = given;
-  std::vector<std::string> kept;
-  for (auto& [name, value] : wanted) {
-    const auto line = items_by_line.find(start_of_given_line(name, value));
-    const auto item = line == items_by_line.end() ? stored.end() : stored.find(line->second);
-    if (item == stored.end() || item->second == value) continue;
+Result<VariablePlan> plan_keeping_direct_values(const Items& from_files, const schema::Variable& stored,
+                                                const ItemUse& use) {
+  const Items direct = direct_values(from_files, stored);
+  Items wanted = direct;
+  wanted.insert(from_files.begin(), from_files.end());
+  STEPPE_TRY(VariablePlan plan, plan_variable(wanted, Items(stored.items().begin(), stored.items().end()), use));
 
-    value = item->second;
-    kept.push_back(name);
-  }
-
-  use.history.push_back({record_name});  // No value gets that name.
-  STEPPE_TRY(VariablePlan plan, plan_variable(wanted, stored, use));
-  plan.kept = std::move(kept);
-
-  std::string lines;
-  for (const auto& [name, value] : given) lines += start_of_given_line(name, value) + plan.names.at(name) + "\n";
-  plan.items.erase(record_name);
-  add_stored_items({record_name}, {{record_name, lines}}, plan.items);
+  for (const auto& [name, value] : direct) plan.kept.push_back(name);
+  for (const auto& [name, value] : from_files) *plan.given.Add() = model::given_value(name, value, plan.names.at(name));
   return plan;
 }
 

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/model/groups/given_values.h"
 #include "init/base/result.h"
 
 // All versions of a service read one variable. An item that a version reads is never overwritten: a changed value gets
@@ -27,19 +28,21 @@ struct VariablePlan {
   std::map<std::string, std::string> names;  // the item that has each wanted value
   Items items;  // what to store
   std::vector<std::string> kept;  // the wanted names that keep a value which was set directly
+  model::GivenValues given;  // to store with the items
 };
 
 // The history is kept as far as it fits into a variable. kInvalid if the wanted and the needed items do not fit.
 Result<VariablePlan> plan_variable(const Items& wanted, const Items& stored, const ItemUse& use);
 
-// This item has a line "NAME CHECKSUM ITEM" for each value that the project's files last gave. The web UI's editor points ITEM at
-// the value that it has set, and gives a new line the checksum "-". No task reads it.
-inline constexpr std::string_view kGivenItem = "steppe_given";
+// Sets an item. That includes NAME__2 and so on, of which any version may read another. `given` has the names in the
+// project's files, and is empty for a variable of no project.
+void set_for_all_versions(Items& stored, const ItemNames& given, const std::string& name, const std::string& value);
 
-// Sets an item. In a project's variable that includes NAME__2 and so on, of which any version may read another.
-void set_for_all_versions(Items& stored, const std::string& name, const std::string& value);
+// Returns the values that somebody has set in the cluster, of the names for which the files have given no new one since.
+Items direct_values(const Items& from_files, const schema::Variable& stored);
 
-// Like plan_variable(), but an item that somebody has overwritten keeps that value until the files give a new one.
-Result<VariablePlan> plan_keeping_direct_values(const Items& given, const Items& stored, ItemUse use);
+// Like plan_variable(), but the direct values stay.
+Result<VariablePlan> plan_keeping_direct_values(const Items& from_files, const schema::Variable& stored,
+                                                const ItemUse& use);
 
 }  // namespace steppe::compose

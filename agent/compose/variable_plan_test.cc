@@ -23,46 +23,45 @@ TEST(VariablePlan, NeverChangesAnItemThatAVersionReads) {
   EXPECT_EQ(back->names.at("A"), "A");
 }
 
+schema::Variable variable_after(const VariablePlan& plan) {
+  schema::Variable out;
+  out.mutable_items()->insert(plan.items.begin(), plan.items.end());
+  *out.mutable_given() = plan.given;
+  return out;
+}
+
 TEST(VariablePlan, AValueThatWasSetDirectlyStaysUntilTheFilesGiveANewOne) {
   const ItemUse use{{"A", "B"}, {{"A", "B"}}};
-  const Items given{{"A", "123456789"}, {"B", ""}};
-  Items stored = plan_keeping_direct_values(given, {}, {}).value().items;
-  EXPECT_EQ(stored, (Items{{"A", "123456789"}, {"B", ""}, {"steppe_given", "A e3069283 A\nB 00000000 B\n"}}));
+  const Items given{{"A", "first"}, {"B", ""}};
+  schema::Variable stored = variable_after(plan_keeping_direct_values(given, {}, {}).value());
 
-  stored["A"] = "rotated";
+  (*stored.mutable_items())["A"] = "rotated";
   const VariablePlan same_files = plan_keeping_direct_values(given, stored, use).value();
-  EXPECT_EQ(same_files.items, stored);
+  EXPECT_EQ(same_files.items, (Items{{"A", "rotated"}, {"B", ""}}));
   EXPECT_EQ(same_files.kept, std::vector<std::string>{"A"});
+  EXPECT_EQ(direct_values(given, variable_after(same_files)), (Items{{"A", "rotated"}}));
 
   const VariablePlan caught_up = plan_keeping_direct_values({{"A", "rotated"}, {"B", ""}}, stored, use).value();
   EXPECT_EQ(caught_up.names.at("A"), "A");
   EXPECT_TRUE(caught_up.kept.empty());
 
-  const VariablePlan edited = plan_keeping_direct_values({{"A", "third"}, {"B", ""}}, stored, use).value();
+  const Items changed{{"A", "third"}, {"B", ""}};
+  const VariablePlan edited = plan_keeping_direct_values(changed, stored, use).value();
   EXPECT_EQ(edited.items.at(edited.names.at("A")), "third");
 
   // After a revert the job reads A again, and the files still mean their own value.
-  const VariablePlan again = plan_keeping_direct_values({{"A", "third"}, {"B", ""}}, edited.items, use).value();
+  const VariablePlan again = plan_keeping_direct_values(changed, variable_after(edited), use).value();
   EXPECT_EQ(again.items.at(again.names.at("A")), "third");
 }
 
 TEST(VariablePlan, ANewValueReachesAllVersionsOfAProjectsSecret) {
   Items stored{{"A", "one"}, {"A__2", "two"}, {"A__3", "own"}, {"A__B", "other"}};
   Items of_no_project = stored;
-  set_for_all_versions(of_no_project, "A", "new");
+  set_for_all_versions(of_no_project, {}, "A", "new");
   EXPECT_EQ(of_no_project.at("A__2"), "two");
 
-  const std::string record = "A e3069283 A__2\nA__3 - A__3\n";
-  stored["steppe_given"] = record;
-  set_for_all_versions(stored, "A", "new");
-  EXPECT_EQ(stored,
-            (Items{{"A", "new"}, {"A__2", "new"}, {"A__3", "own"}, {"A__B", "other"}, {"steppe_given", record}}));
-  EXPECT_EQ(plan_keeping_direct_values({{"A", "123456789"}}, stored, {}).value().names.at("A"), "A__2");
-}
-
-TEST(VariablePlan, AValueCannotTakeTheNameOfTheRecord) {
-  const VariablePlan plan = plan_keeping_direct_values({{"steppe_given", "mine"}}, {}, {}).value();
-  EXPECT_EQ(plan.items.at(plan.names.at("steppe_given")), "mine");
+  set_for_all_versions(stored, {"A", "A__3"}, "A", "new");
+  EXPECT_EQ(stored, (Items{{"A", "new"}, {"A__2", "new"}, {"A__3", "own"}, {"A__B", "other"}}));
 }
 
 TEST(VariablePlan, DropsOnlyHistoryForRoom) {

@@ -171,6 +171,8 @@ class OneOffRun {
     LaunchScope alone = scope;
     alone.part = LaunchScope::Part::kAlone;
     alone.finish_one_off = [this](schema::TaskGroup& group) { one_off_.finish(group); };
+    alone.copied_service = one_off_.service;
+    for (const std::string& pair : one_off_.variables) alone.own_secrets.insert(pair.substr(0, pair.find('=')));
     launch_ = std::make_unique<ProjectLaunch>(context_, flags_, project, std::move(alone));
     const std::optional<int> failed = co_await launch_->prepare();
     if (failed) co_return failed;

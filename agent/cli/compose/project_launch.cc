@@ -313,7 +313,16 @@ io::Task<std::optional<int>> ProjectLaunch::show_plan() {
 }
 
 io::Task<Result<>> ProjectLaunch::send_variable(std::string path, const compose::ItemUse& use) {
-  const compose::Items& items = translation_.variables.at(path);
+  compose::Items items = translation_.variables.at(path);
+  for (const auto& [original, from_files] : translation_.variables) {
+    if (!is_one_off() || !original.ends_with("/" + compose::task_name(scope_.copied_service))) continue;
+
+    STEPPE_CO_TRY(const schema::Variable stored, (co_await read_variable(context_, original)).wrap(original));
+    for (const auto& [name, value] : compose::direct_values(items, stored)) {
+      if (!scope_.own_secrets.contains(name)) items[name] = value;
+    }
+  }
+
   auto names = co_await store_variable(context_, path, items, use);
   if (!names.ok() && scope_.yields) names = co_await store_variable(context_, path, items, use);
   STEPPE_CO_TRY(options_.item_names[path], std::move(names).wrap(path));

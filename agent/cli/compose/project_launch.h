@@ -25,6 +25,8 @@ struct LaunchScope {
   bool keeps_running = false;  // nothing that runs is replaced
   // If set, the one service is a one-off container, whose group this completes. It becomes a job of its own.
   std::function<void(schema::TaskGroup&)> finish_one_off = {};
+  std::string copied_service = {};  // A one-off container gets the secrets that were set in the cluster for this one,
+  compose::ItemNames own_secrets = {};  // but for these.
   bool yields = false;  // see ProjectLaunch::was_overtaken()
 
   bool keeps_images = false;  // as with -pull missing

@@ -1,5 +1,6 @@
 #include "agent/cli/compose/project_variables.h"
 
+#include <algorithm>
 #include <format>
 
 #include "agent/cli/compose/local_project.h"
@@ -20,20 +21,28 @@ std::vector<Context::Read> reads_of_variables(const std::string& project, const 
   return reads;
 }
 
-io::Task<Result<VariableUpdate>> plan_variable_update(Context& context, const std::string& path,
-                                                      const compose::Items& wanted, const compose::ItemUse& use) {
+io::Task<Result<schema::Variable>> read_variable(Context& context, std::string path) {
   STEPPE_CO_TRY(const http::Response answer, co_await context.exchange("GET", "/v1/var/" + path, {}));
   if (answer.status != 200 && answer.status != 404) co_return refusal(answer);
+
   schema::Variable stored;
   if (answer.status == 200) STEPPE_CO_TRY_VOID(read_answer(answer.body, &stored));
+  co_return stored;
+}
 
+io::Task<Result<VariableUpdate>> plan_variable_update(Context& context, const std::string& path,
+                                                      const compose::Items& wanted, const compose::ItemUse& use) {
+  STEPPE_CO_TRY(const schema::Variable stored, co_await read_variable(context, path));
   const compose::Items items(stored.items().begin(), stored.items().end());
   // A folder declares all values, so one that was set directly is drift.
   const bool is_declared = context.command().starts_with("cluster ");
   STEPPE_CO_TRY(const compose::VariablePlan plan, is_declared
                                                       ? compose::plan_variable(wanted, items, use)
-                                                      : compose::plan_keeping_direct_values(wanted, items, use));
-  co_return VariableUpdate{plan, items, stored.modify_index()};
+                                                      : compose::plan_keeping_direct_values(wanted, stored, use));
+
+  const auto bytes = &schema::GivenValue::SerializeAsString;
+  const bool has_new_checksums = !is_declared && !std::ranges::equal(plan.given, stored.given(), {}, bytes, bytes);
+  co_return VariableUpdate{plan, items, stored.modify_index(), has_new_checksums};
 }
 
 io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& context, const std::string& path,
@@ -45,11 +54,12 @@ io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& con
     context.ui().warn(std::format("{} keeps the value that was set in {}, until the project's files give a new one",
                                   printable(name), path));
   }
-  if (plan.items == update.stored) co_return plan.names;
+  if (plan.items == update.stored && !update.has_new_checksums) co_return plan.names;
 
   schema::Variable changed;
   changed.set_path(path);
   changed.mutable_items()->insert(plan.items.begin(), plan.items.end());
+  *changed.mutable_given() = plan.given;
   http::Query query;
   query.add("cas", std::to_string(update.modify_index));
   STEPPE_CO_TRY_VOID(co_await context.put_into("/v1/var/" + path, std::move(query), changed, nullptr));

@@ -9,10 +9,14 @@
 
 namespace steppe::cli {
 
+// One that does not exist has no items, and the index 0.
+io::Task<Result<schema::Variable>> read_variable(Context& context, std::string path);
+
 struct VariableUpdate {
   compose::VariablePlan plan;
   compose::Items stored;
   uint64_t modify_index = 0;
+  bool has_new_checksums = false;
 };
 // What store_variable() would do.
 io::Task<Result<VariableUpdate>> plan_variable_update(Context& context, const std::string& path,

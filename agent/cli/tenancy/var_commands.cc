@@ -237,6 +237,7 @@ constexpr std::string_view kExampleJson = R"json({
 struct Draft {
   std::string path, space, index = "0";
   std::map<std::string, std::string> items;
+  compose::ItemNames given;  // the names in a Compose project's files
 };
 
 // A template reaches an item as `.Items.key` only when the key is an identifier.
@@ -277,8 +278,10 @@ Result<Draft> draft_in(const std::string& json) {
   Draft draft{.path = text_in(variable, "Path"),
               .space = text_in(variable, "Namespace"),
               .index = std::to_string(number_in(variable, "ModifyIndex")),
-              .items = {}};
+              .items = {},
+              .given = {}};
   for (const auto& [key, value] : map_in(variable, "Items")) draft.items[key] = text_in(field(variable, "Items"), key);
+  for (const gotemplate::Value& one : list_in(variable, "ComposeGiven")) draft.given.insert(text_in(one, "Name"));
   return draft;
 }
 
@@ -398,7 +401,7 @@ io::Task<Result<std::optional<Draft>>> try_patch(Context& context, Draft patch, 
   for (const std::string& key : removed) {
     if (draft->items.erase(key) == 0) co_return Error(Code::kNotFound, std::format("it has no item \"{}\"", key));
   }
-  for (const auto& [key, value] : patch.items) compose::set_for_all_versions(draft->items, key, value);
+  for (const auto& [key, value] : patch.items) compose::set_for_all_versions(draft->items, draft->given, key, value);
   if (draft->items.empty()) co_return Error(Code::kInvalid, "no item would remain: `var purge` deletes a variable");
 
   http::Query query = in_space(draft->space);
@@ -463,7 +466,7 @@ io::Task<int> var_patch(Context& context, const Flags& flags) {
     co_return misused(context, "This command takes a path, and key=value or -remove key");
   if (context.options().space == "*") co_return usage(context, kNoSpace);
 
-  Draft patch{.path = words[0], .space = context.options().space, .items = {}};
+  Draft patch{.path = words[0], .space = context.options().space, .items = {}, .given = {}};
   for (size_t at = 1; at < words.size(); ++at) {
     if (const Result<> added = add_item(words[at], at + 1, patch); !added.ok())
       co_return usage(context, added.error().message());

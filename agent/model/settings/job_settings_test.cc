@@ -42,8 +42,7 @@ std::vector<std::string> undeclared_settings(const std::string& source) {
   std::vector<std::string> keys;
   std::string key;
   for (re2::StringPiece rest(source); RE2::FindAndConsume(&rest, kKey, &key);) {
-    // These are a tag of a server, and an item of a project's variable.
-    const bool is_no_meta = key == "steppe_version" || key == "steppe_given";
+    const bool is_no_meta = key == "steppe_version";  // a tag of a server
     if (find(key) == nullptr && key != kRetiredEditionKey && !is_no_meta) keys.push_back(key);
   }
   return keys;

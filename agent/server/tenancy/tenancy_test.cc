@@ -232,6 +232,23 @@ TEST_F(TenancyOfCluster, VariablesAreCheckedSetListedAndNeverLoggedInTheClear) {
     EXPECT_EQ(c.failure<Method::kVariablesApply>(bad).http_status(), 400);
 }
 
+TEST_F(TenancyOfCluster, OnlyAProjectsVariableKeepsTheChecksumOfAReplacedValue) {
+  schema::JobRegisterRequest project = job_in("default", "shop", 1);
+  (*project.mutable_job()->mutable_meta())["steppe_compose"] = "true";
+  c.call<Method::kJobRegister>(project);
+  c.call<Method::kJobRegister>(job_in("default", "plain", 1));
+  for (const char* value : {"123456789", "second", "third"}) {
+    write(putting("nomad/jobs/shop/db/db", value));
+    write(putting("nomad/jobs/plain/db/db", value));
+  }
+
+  const schema::Variable stored = read("nomad/jobs/shop/db/db");
+  ASSERT_EQ(stored.given_size(), 1);
+  EXPECT_EQ(stored.given(0).checksum(), "e3069283");
+  EXPECT_EQ(stored.items().size(), 1U);
+  EXPECT_EQ(read("nomad/jobs/plain/db/db").given_size(), 0);
+}
+
 TEST_F(TenancyOfCluster, AVariableMayComeBeforeItsNamespace) {
   write(putting("a", "v", "later"));
   EXPECT_EQ(listed(R"({"Namespace":"*"})"), "later:a ");

@@ -4,6 +4,8 @@
 #include <format>
 
 #include "agent/endpoint/denial.h"
+#include "agent/model/groups/given_values.h"
+#include "agent/model/settings/job_settings.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/namespace_rules.h"
@@ -42,6 +44,16 @@ constexpr int kFirstKeysTries = 50;
 VariableRow::Lock lock_shown_to(const endpoint::Call& call) {
   const bool management = call.identity().allows(endpoint::Capability::kManagement, {});
   return management ? VariableRow::Lock::kShown : VariableRow::Lock::kHidden;
+}
+
+// Its path is nomad/jobs/PROJECT/GROUP/TASK.
+bool is_of_compose_service(const Snapshot& snapshot, const schema::Variable& variable) {
+  if (!variable.path().starts_with("nomad/jobs/")) return false;
+  const auto parts = split(variable.path(), '/');
+  if (parts.size() != 5) return false;
+
+  const auto job = snapshot.job(variable.namespace_(), parts[2]);
+  return job && job_settings::kCompose.of(job->decode()).is_on();
 }
 
 Outcome<std::optional<uint64_t>> variable_cas(const std::string& text) {
@@ -171,6 +183,7 @@ io::Task<Outcome<>> VariableEndpoint::watch(const schema::VariableWatchRequest& 
       schema::Variable& shown = *found.add_variables();
       shown = row->metadata(VariableRow::Lock::kHidden);
       STEPPE_TRY_VOID(open_variable(*core_.keyring, *row, shown));
+      shown.clear_given();  // No task needs the checksum of a former secret.
     }
     return std::max(index, watch_policies(snapshot, call, keys));
   };
@@ -319,9 +332,12 @@ VariableEndpoint::Verdict VariableEndpoint::judge_put(const Order& order, const 
     schema::Variable replaced;
     if (row) (void)open_variable(*core_.keyring, *row, replaced);
     note_item_times(replaced, sent, record);
+    if (replaced.given().empty() && is_of_compose_service(snapshot, sent))
+      *replaced.mutable_given() = model::assume_given(replaced);
 
     schema::VariableItems items;
     *items.mutable_values() = sent.items();
+    *items.mutable_given() = model::given_after_write(replaced, sent);
     const Secret clear(items.SerializeAsString());
     STEPPE_TRY(write, core_.keyring->seal_item(tables::kVariables, id, record.SerializeAsString(), clear.reveal()));
   }

@@ -87,6 +87,7 @@ Result<> open_variable(Keyring& keyring, const VariableRow& row, schema::Variabl
   if (!items.ParseFromString(opened->secret.reveal()))
     return Error(Code::kCorrupt, std::format("variable {} does not decode", row.path()));
   out.mutable_items()->swap(*items.mutable_values());
+  out.mutable_given()->Swap(items.mutable_given());
   return {};
 }
 
@@ -113,6 +114,10 @@ Result<> check_variable_size(const schema::Variable& variable) {
   size_t size = 0;
   for (const auto& [key, value] : variable.items()) size += key.size() + value.size();
   if (size > kLargestVariable) return Error(Code::kInvalid, "variables are limited to 64KiB in total size");
+
+  size_t given_size = 0;
+  for (const schema::GivenValue& one : variable.given()) given_size += one.ByteSizeLong() + 1;
+  if (given_size > kLargestVariable) return Error(Code::kInvalid, "ComposeGiven is limited to 64KiB");
   return {};
 }
 

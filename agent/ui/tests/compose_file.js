@@ -31,11 +31,12 @@ for (const password of ["changed", "sesame"]) {
   await press("Plan");
   await press("Run");
   await page.waitForURL("**/jobs/pasted@default");
-  assert.deepEqual((await call("GET", `/v1/var/${Path}`)).Items, {
-    PASSWORD: "sesame",
-    PASSWORD__2: "changed",
-    steppe_given: `PASSWORD - ${password === "changed" ? "PASSWORD__2" : "PASSWORD"}\n`,
-  });
+  const { Items, ComposeGiven } = await call("GET", `/v1/var/${Path}`);
+  assert.deepEqual(Items, { PASSWORD: "sesame", PASSWORD__2: "changed" });
+  assert.deepEqual(
+    ComposeGiven.map(({ Item }) => Item),
+    [password === "changed" ? "PASSWORD__2" : "PASSWORD"],
+  );
   assert.equal(JSON.stringify(await call("GET", "/v1/job/pasted")).includes("PASSWORD__2"), password === "changed");
 }
 

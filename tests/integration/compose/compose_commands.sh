@@ -92,6 +92,11 @@ must steppe var patch nomad/jobs/shop/db/db WORD=rotated
 expect_text "up keeps a value that was set in the cluster" 'WORD keeps the value that was set in nomad/jobs/shop/db/db' compose up db
 must compose restart db
 expect_text "which the service gets" '^rotated$' compose exec db sh -c 'echo $WORD'
+must steppe var put -force nomad/jobs/shop/db/db WORD=replaced
+expect_text "also one that has replaced the whole variable" 'WORD keeps the value' compose up db
+expect_text "which the service gets too" '^replaced$' compose exec db sh -c 'echo $WORD'
+expect_text "and so does a one-off container" '^replaced$' compose run --rm --no-deps db sh -c 'echo $WORD'
+expect_text "unless it is given another" '^second$' compose run --rm --no-deps -e WORD=second db sh -c 'echo $WORD'
 must compose exec web touch /tmp/ill
 until_text "a check fails" unhealthy compose ps
 refused "and an unchanged up names its service" 'web is unhealthy' compose up

@@ -263,4 +263,6 @@ export interface Variable {
   ModifyIndex: number;
   ModifyTime?: number;
   Items?: Table<string>;
+  /** The item that `compose up` keeps for each name, until the project's files give a new value. */
+  ComposeGiven?: { Name: string; Item: string }[];
 }

@@ -45,8 +45,6 @@ export const isCompose = (source: string) => /^\uFEFF?[ \t]*services:/m.test(sou
 
 /** Matches an item's name where a task reads it. */
 const ITEM = /(\$\{secret\.compose\.|" \}\}\{\{ \.)(\w+)(?=\}|\.Value)/g;
-/** By this item, `compose up` knows the values that were set in the cluster (compose/variable_plan.h). */
-const GIVEN = "steppe_given";
 const inOrder = (items: Items) => JSON.stringify(Object.entries(items).sort());
 
 /** Returns the items that the job's versions read, or nothing if a version that runs has left the history. */
@@ -65,15 +63,8 @@ async function itemsInUse(id: string, namespace: string) {
   );
 }
 
-/** Makes an unchanged `compose up` keep the items that this edit has chosen. */
-function pointGivenAt(names: Map<string, string>, record = "") {
-  const lines = record.split("\n").map((line) => line.split(" "));
-  const checksums = new Map(lines.map(([name, checksum]) => [name, checksum]));
-  return [...names].map(([name, item]) => `${name} ${checksums.get(name) ?? "-"} ${item}\n`).join("");
-}
-
 function planVariable(wanted: Items, stored: Items, isRead: (item: string) => boolean) {
-  const items = Object.fromEntries(Object.entries(stored).filter(([name]) => name === GIVEN || isRead(name)));
+  const items = Object.fromEntries(Object.entries(stored).filter(([name]) => isRead(name)));
   const names = new Map<string, string>();
   for (const [base, value] of Object.entries(wanted)) {
     const same = Object.keys(stored).findLast(
@@ -85,16 +76,13 @@ function planVariable(wanted: Items, stored: Items, isRead: (item: string) => bo
     names.set(base, name);
     items[name] = value;
   }
-
-  const hasVersions = [...names].some(([base, name]) => name !== base);
-  if (!names.has(GIVEN) && (hasVersions || GIVEN in stored)) items[GIVEN] = pointGivenAt(names, stored[GIVEN]);
   return { names, items };
 }
 
 /** One that does not exist has no items, and the index 0. */
 async function readVariable(Namespace: string, Path: string): Promise<Write> {
   const found = await find<Variable>(variableRoute({ Namespace, Path }));
-  return { Namespace, Path, ModifyIndex: found?.ModifyIndex ?? 0, Items: found?.Items ?? {} };
+  return { ...found, Namespace, Path, ModifyIndex: found?.ModifyIndex ?? 0, Items: found?.Items ?? {} };
 }
 
 const isRefusal = (error: unknown) => error instanceof ApiError && error.status === 403;
@@ -170,7 +158,11 @@ export async function convert(source: Source, wanted: string, Namespace: string,
     const task = Path.split("/").at(-1);
     const stored = secrets.find((one) => one.Path === Path && one.ModifyIndex) ?? (await readVariable(Namespace, Path));
     const { names, items } = planVariable(Items, stored.Items, (item) => inUse?.has(`${task}/${item}`) ?? true);
-    if (inOrder(items) !== inOrder(stored.Items)) writes.push({ ...stored, Items: items });
+    const ComposeGiven = [...names].map(([Name, Item]) => ({ Name, Item }));
+    const before = new Map(stored.ComposeGiven?.map(({ Name, Item }) => [Name, Item]));
+    const readsOtherItems = ComposeGiven.some(({ Name, Item }) => (before.get(Name) ?? Name) !== Item);
+    if (readsOtherItems || inOrder(items) !== inOrder(stored.Items))
+      writes.push({ ...stored, Items: items, ComposeGiven });
     ItemNames.push({ Path, Items: Object.fromEntries(names) });
   }
 
@@ -179,7 +171,7 @@ export async function convert(source: Source, wanted: string, Namespace: string,
 }
 
 async function store(write: Write) {
-  write.ModifyIndex = (await writeVariable(write, write.Items)).ModifyIndex;
+  write.ModifyIndex = (await writeVariable(write, write.Items, write.ComposeGiven)).ModifyIndex;
 }
 
 function asOvertaken(error: unknown) {

@@ -28,10 +28,14 @@ function withoutItems(error: unknown, { Path }: Place): never {
 }
 
 /** Fails unless the variable still has this index, which is 0 for a new one. */
-export function writeVariable(version: Version, Items: Record<string, string>): Promise<Variable> {
+export function writeVariable(
+  version: Version,
+  Items: Record<string, string>,
+  ComposeGiven?: Variable["ComposeGiven"],
+): Promise<Variable> {
   const { Namespace, Path, ModifyIndex } = version;
-  return put<Variable>(`${variableRoute(version)}&cas=${ModifyIndex}`, { Namespace, Path, Items }).catch((error) =>
-    withoutItems(error, version),
+  return put<Variable>(`${variableRoute(version)}&cas=${ModifyIndex}`, { Namespace, Path, Items, ComposeGiven }).catch(
+    (error) => withoutItems(error, version),
   );
 }
 
