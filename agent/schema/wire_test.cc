@@ -2,16 +2,21 @@
 // it may never change, and goes only with its message or when its number is reserved. To write it: run the test with
 // STEPPE_WRITE_GOLDEN=1 in the environment.
 #include <google/protobuf/descriptor.pb.h>
+#include <google/protobuf/text_format.h>
+#include <google/protobuf/util/message_differencer.h>
 
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "agent/schema/log.pb.h"
 #include "gtest/gtest.h"
+#include "init/base/bytes.h"
+#include "init/base/text.h"
 
 namespace steppe::schema {
 namespace {
@@ -94,6 +99,25 @@ TEST(Wire, NoNumberChangesItsMeaning) {
   }
   for (const std::string& line : now) EXPECT_TRUE(golden.contains(line)) << "not in " << kGolden << " yet: " << line;
   EXPECT_GT(golden.size(), 1000u);
+}
+
+TEST(Wire, TheFieldsThatStoredRowsHaveGainedStillRead) {
+  namespace pb = google::protobuf;
+  std::ifstream file("tests/data/added-fields-1.tsv");
+  int rows = 0;
+  for (std::string line; std::getline(file, line); ++rows) {
+    const auto columns = split(line, '\t');
+    const std::string name = "steppe.schema." + std::string(columns.at(0));
+    const pb::Descriptor* type = pb::DescriptorPool::generated_pool()->FindMessageTypeByName(name);
+    ASSERT_NE(type, nullptr) << name;
+
+    const std::unique_ptr<pb::Message> meant(pb::MessageFactory::generated_factory()->GetPrototype(type)->New());
+    const std::unique_ptr<pb::Message> read(meant->New());
+    ASSERT_TRUE(pb::TextFormat::ParseFromString(std::string(columns.at(1)), meant.get())) << name;
+    ASSERT_TRUE(read->ParseFromString(unhex(columns.at(2)).value())) << name;
+    EXPECT_TRUE(pb::util::MessageDifferencer::Equals(*read, *meant)) << name << ": " << read->ShortDebugString();
+  }
+  EXPECT_EQ(rows, 33);
 }
 
 // Bytes of a log command as the first release wrote them.
