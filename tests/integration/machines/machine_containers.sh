@@ -103,7 +103,7 @@ job "db" {
 HCL
 steppe job run -detach "$work/db.hcl" >/dev/null
 eventually "PostgreSQL takes a row" '^INSERT 0 1$' sql "create table notes (text text); insert into notes values ('kept')"
-eventually "the pull has told its progress" 'Image pull progress: . of 2 layers' events
+eventually "the pull has told its progress" 'Image pull progress: [0-9.]+ of [0-9.]+ MiB' events
 kill "$registry_pid"
 steppe machine reboot >/dev/null
 seen "the machine starts again" 2 '^steppe: ready'
