@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(steppe VERSION 0.3.0 LANGUAGES C CXX)
+project(steppe VERSION 0.4.0 LANGUAGES C CXX)
 
 # Two trees: `release` is what ships; `asan` adds ASan, UBSan and fuzzing instrumentation and is shared by unit tests
 # and fuzz targets; with STEPPE_PLAIN_TREE it instruments only the rooms of tools/sanitized-rooms and links the others

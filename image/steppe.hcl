@@ -6,7 +6,7 @@ variable "arch" {
   default = "amd64"
 }
 variable "version" {
-  default = "0.3.0" # a machine takes what is newer than the one it runs
+  default = "0.4.0" # a machine takes what is newer than the one it runs
 }
 variable "bin" {
   default = "../build/release/bin" # where the programs were built

@@ -1,11 +1,11 @@
 # Writes the definition of program_version() (init/base/version.h). The file is left alone while it is up to date.
 #
-#   cmake -DSOURCES=CHECKOUT -DRELEASE=0.3.0 -DOUTPUT=FILE -P tools/stamp.cmake
+#   cmake -DSOURCES=CHECKOUT -DRELEASE=0.4.0 -DOUTPUT=FILE -P tools/stamp.cmake
 #
-#   0.3.0                     the commit has the tag v0.3.0
-#   0.3.0+g1a2b3c4d           any other commit
-#   0.3.0+g1a2b3c4d.modified  the agent's sources differ from that commit
-#   0.3.0+unknown             neither a repository nor the output of `git archive`
+#   0.4.0                     the commit has the tag v0.4.0
+#   0.4.0+g1a2b3c4d           any other commit
+#   0.4.0+g1a2b3c4d.modified  the agent's sources differ from that commit
+#   0.4.0+unknown             neither a repository nor the output of `git archive`
 cmake_minimum_required(VERSION 3.28)
 
 # `git archive` fills these in (.gitattributes).

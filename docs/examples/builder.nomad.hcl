@@ -52,7 +52,7 @@ job "builder" {
 
       config {
         load  = "steppe-builder.tar.gz"
-        image = "steppe-builder:0.3.0"
+        image = "steppe-builder:0.4.0"
       }
 
       env {

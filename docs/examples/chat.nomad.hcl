@@ -14,7 +14,8 @@ variable "count" {
 
 job "chat" {
   group "chat" {
-    count = var.count
+    count          = var.count
+    shutdown_delay = "1s"
     constraint { distinct_hosts = true }
     ephemeral_disk { size = 1000 }
     network {

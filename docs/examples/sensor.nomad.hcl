@@ -10,6 +10,8 @@ job "sensor" {
   }
 
   group "sensor" {
+    shutdown_delay = "1s"
+
     network {
       port "http" { to = 80 }
     }

@@ -305,7 +305,7 @@ Result<> check_join_token(std::string_view pasted) {
   const auto fits = [](std::string_view part) { return !part.empty() && unbase64_url(part).ok(); };
   const std::vector<std::string_view> parts = split(text, '.');
   if (text.size() <= 4096 && parts.size() == 3 && std::ranges::all_of(parts, fits)) return {};
-  return {Code::kInvalid, "is no token as `steppe node intro create` prints it, nor one of `steppe cluster token create`"};
+  return {Code::kInvalid, "is no token: paste all that `steppe cluster token create` or `steppe node intro create` has printed"};
 }
 
 void read_join(BodyReader& reader, Join& join) {
