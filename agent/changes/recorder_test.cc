@@ -199,7 +199,7 @@ void find_secret_fields(const Descriptor& type, std::set<const Descriptor*>& see
 TEST(Treatment, NoOtherReadAnswersWithASecret) {
   constexpr std::string_view kRedacted =
       "Job.consul_token Job.nomad_token_id Job.vault_token Evaluation.leader_acl Node.secret_id ACLCopy.secret_part "
-      "BackupSource.password BackupSource.ticket CSIVolume.secrets CSISnapshot.secrets GivenValue.checksum";
+      "BackupSource.password BackupSource.ticket CSIVolume.secrets CSISnapshot.secrets";
   std::set<const Descriptor*> seen;
   for (const endpoint::Row& row : endpoint::rows()) {
     if (!has_route(row.method) || row.kind != endpoint::Kind::kRead || treatment_of(row.method) == Treatment::kSecret)

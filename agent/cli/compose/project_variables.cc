@@ -6,6 +6,7 @@
 #include "agent/cli/compose/local_project.h"
 #include "agent/compose/kept_sources.h"
 #include "agent/compose/pasted_file.h"
+#include "agent/schema/codec.h"
 #include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 
@@ -62,7 +63,12 @@ io::Task<Result<std::map<std::string, std::string>>> store_variable(Context& con
   *changed.mutable_given() = plan.given;
   http::Query query;
   query.add("cas", std::to_string(update.modify_index));
-  STEPPE_CO_TRY_VOID(co_await context.put_into("/v1/var/" + path, std::move(query), changed, nullptr));
+  STEPPE_CO_TRY(const http::Response done,
+                co_await context.exchange("PUT", "/v1/var/" + path, std::move(query), schema::write_json(changed)));
+  // The answer to a conflict has the stored secrets, which must not end up in a message.
+  if (done.status == 409)
+    co_return Error(Code::kInvalid, "somebody else has changed or locked this variable: try again");
+  if (done.status / 100 != 2) co_return refusal(done);
   co_return plan.names;
 }
 

@@ -16,6 +16,7 @@
 #include "agent/cli/tenancy/variable_readers.h"
 #include "agent/compose/variable_plan.h"
 #include "agent/model/advice/command_line.h"
+#include "agent/schema/tenancy.pb.h"
 #include "init/base/text.h"
 #include "init/json/writer.h"
 
@@ -281,7 +282,6 @@ Result<Draft> draft_in(const std::string& json) {
               .items = {},
               .given = {}};
   for (const auto& [key, value] : map_in(variable, "Items")) draft.items[key] = text_in(field(variable, "Items"), key);
-  for (const gotemplate::Value& one : list_in(variable, "ComposeGiven")) draft.given.insert(text_in(one, "Name"));
   return draft;
 }
 
@@ -367,7 +367,12 @@ std::string body_of(const Draft& draft) {
 
 io::Task<Result<Draft>> stored_variable(Context& context, std::string space, std::string path) {
   STEPPE_CO_TRY(const std::string body, co_await context.get(path_of(path), in_space(space)));
-  co_return draft_in(body);
+  STEPPE_CO_TRY(Draft draft, draft_in(body));
+
+  schema::Variable variable;
+  STEPPE_CO_TRY_VOID(read_answer(body, &variable));
+  for (const schema::GivenValue& one : variable.given()) draft.given.insert(one.name());
+  co_return draft;
 }
 
 // Names the items of `before` that `after` lacks.
