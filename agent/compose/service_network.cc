@@ -12,7 +12,7 @@
 namespace steppe::compose {
 namespace {
 
-constexpr size_t kMaxRoutedPorts = 100, kMaxRouteBytes = 256 << 10;
+constexpr size_t kMaxRoutedPorts = 100, kMaxPastedRouteBytes = 256 << 10;
 
 bool is_network_name(std::string_view name) {
   return !name.empty() && name.size() <= 253 && std::ranges::all_of(name, [](unsigned char c) {
@@ -172,7 +172,7 @@ bool leaves_port_to_image(const Service& service) {
 // A short rule can stand for many routes, and an alias repeats it for each service.
 std::vector<ingress::Route> read_routes(Translator& all, const Node& at, const std::vector<std::string>& tags) {
   for (const std::string& tag : tags) all.route_bytes += tag.size();
-  if (!all.options.is_pasted || all.route_bytes <= kMaxRouteBytes) return ingress::routes_of(tags);
+  if (!all.options.is_pasted || all.route_bytes <= kMaxPastedRouteBytes) return ingress::routes_of(tags);
 
   all.report.refuse(at, "the project's labels for routes have more than 256 KiB: run `steppe compose up`");
   return {};

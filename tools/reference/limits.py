@@ -52,18 +52,23 @@ def check_tests(lines: list[str]) -> None:
     if untested:
         sys.exit("\n".join([*untested, "Test each limit at its maximum, and name that test in limits.txt"]))
 
+    for row in rows:
+        scripts = REPOSITORY.glob(f"tests/integration/*/{row[3]}")
+        if any(f"limit {row[1]})" in script.read_text() for script in scripts):
+            source_of(lines, row[1])
 
-def print_value(lines: list[str], name: str) -> None:
+
+def source_of(lines: list[str], name: str) -> str:
     sources = [line.split()[0] for line in lines if line.split()[1:2] == [name]]
     if len(sources) != 1:
         sys.exit(f"tools/reference/limits.txt does not have one row for {name}")
-    print(value_of(f"agent/{sources[0]}", name))
+    return f"agent/{sources[0]}"
 
 
 def main() -> None:
     lines = Path(__file__).with_suffix(".txt").read_text().splitlines()
     if len(sys.argv) > 1:
-        print_value(lines, sys.argv[1])
+        print(value_of(source_of(lines, sys.argv[1]), sys.argv[1]))
     else:
         print_tables(lines)
         check_tests(lines)

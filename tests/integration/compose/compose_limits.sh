@@ -95,7 +95,7 @@ for link in 'include: [NEXT]' 'services: {a: {extends: {file: NEXT, service: a}}
   refused "and no longer one" "more than $chain" convert
 done
 
-read_bytes=$(limit kMaxPastedBytesRead) route_bytes=$(limit kMaxRouteBytes)
+read_bytes=$(limit kMaxPastedBytesRead) route_bytes=$(limit kMaxPastedRouteBytes)
 project repeated
 # The project reads compose.yaml twice, and .env once for itself.
 repeated() {
