@@ -88,6 +88,8 @@ elapsed
 
 if [ $# -gt 0 ]; then
   cp /src/docs/monitoring/alerts.yml "$work/"
+  must admin acl policy apply metrics - <<<'agent { policy = "read" }'
+  admin acl token create -policy metrics -json | jq -j .SecretID >"$work/steppe-token"
   echo 'global: { scrape_interval: 1s }' >"$work/prometheus.yml"
   sed -n '/^Scrape every agent/,/^Load /{s/10\.0\.0\./10.96.0./g; s/^    //p}' /src/docs/health.md >>"$work/prometheus.yml"
   "$1" --config.file "$work/prometheus.yml" --storage.tsdb.path "$work/tsdb" --web.listen-address 127.0.0.1:9090 2>"$work/prometheus.log" &

@@ -163,7 +163,7 @@ YAML
 must steppe compose up -p local
 until_text "beside a label, a port for 127.0.0.1 answers" '^local$' on c1 $fetch 127.0.0.1 8080
 closed "and the label's stays closed" $fetch 10.96.0.11 "$(port_of local)"
-sed -i /ports:/d compose.yaml
+sed -i '/ports:/d; s/local.test/portless.test/' compose.yaml
 refused "up says when an image exposes no port" 'the image exposes none' steppe compose up -p portless
 must steppe job stop -purge -detach portless
 steppe alloc port-forward "$(live_in far web ID)" 8081:to_image_web >forward.log 2>&1 &

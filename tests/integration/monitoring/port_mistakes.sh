@@ -29,9 +29,10 @@ expect "a stored job with such a port can be scaled" steppe job scale -detach st
 await steppe job scale -detach stored g 0
 expect "and reverted" steppe job revert -detach stored 1
 
-job_file hopeless docker "$(listed true '${node.datacenter}')"
+# These two jobs keep the default retries. Without them, a deployment may fail before the command first looks at it.
+printf 'job "hopeless" {\ntask "t" {\ndriver = "docker"\nconfig {\n%s\n}\n}\n}\n' \
+  $'image = "busybox:1"\nports = ["${node.datacenter}"]' >hopeless.hcl
 expect_text "job run ends when only a change can help" 'cannot start as it is written' timeout 100 "$bin/steppe" job run hopeless.hcl
-# This job keeps the default retries. Without them its deployment may fail before the command first looks at it.
 printf 'job "no-tag" {\ntask "t" {\ndriver = "docker"\nconfig { image = "busybox:none" }\n}\n}\n' >no-tag.hcl
 "$bin/steppe" job run no-tag.hcl >no-tag.out 2>&1 &
 waiting=$!
