@@ -120,6 +120,19 @@ TEST_F(Folders, AnAppliedJobIsTheSameAndNeedsNoWrite) {
   EXPECT_EQ(plan(web_at("b")).state(), "changed");
 }
 
+TEST_F(Folders, AProjectsJobThatNamesNoTypeIsJudgedAsAnUpdate) {
+  schema::FolderObject object = web_at("a");
+  (*object.mutable_job()->mutable_meta())["steppe_compose"] = "true";
+  deploy(object);
+
+  object.mutable_job()->clear_type();
+  (*object.mutable_inputs())["files"] = "b";
+  schema::Service& service = *object.mutable_job()->mutable_task_groups(0)->add_services();
+  service.set_name("web");
+  service.set_provider("nomad");
+  EXPECT_THAT(plan(object).notes(), testing::Contains(HasSubstr("shutdown_delay")));
+}
+
 TEST_F(Folders, ARevertedVersionStaysFailedUntilItsInputsChangeOrTheOwnerAsks) {
   deploy(web_at("good"));
   tell(web_at("bad"), "submit");

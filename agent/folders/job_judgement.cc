@@ -123,12 +123,14 @@ endpoint::Outcome<AdmittedJob> admit_declared(const server::Core& core, const st
   job.set_namespace_(object.key().namespace_());
 
   // `compose up` purges a project whose type changes, so that is no update.
-  const bool is_purged = stored && job.meta().contains(job_settings::kCompose.key) && stored->type() != job.type();
+  const std::string type = job.type().empty() ? "service" : job.type();
+  const bool is_purged = stored && job.meta().contains(job_settings::kCompose.key) && stored->type() != type;
   job.set_id(object.key().name() + (is_purged ? "-trial" : ""));
   STEPPE_TRY(server::Admission admission, server::admit_job(core, snapshot, &job));
   job.set_id(object.key().name());
   job.set_stop(object.starts_stopped() && (!stored || stored->stop()));
-  admitted.warnings = std::move(admission.verdict.warnings);
+  // Under the other id, the warnings would say that its tasks may not read their own variables.
+  if (!is_purged) admitted.warnings = std::move(admission.verdict.warnings);
 
   for (const schema::TaskGroup& group : job.task_groups()) admitted.counts[group.name()] = group.count();
   if (stored) keep_counts_and_digests(snapshot, entry, *stored, admitted);
