@@ -26,6 +26,18 @@ std::vector<schema::Home> homes_of_volume(const state::Snapshot& snapshot, std::
   return homes;
 }
 
+// A batch job becomes the user of a volume at its next run. Release 0.3.0 has recorded no users.
+void add_unused_volumes(const state::Snapshot& snapshot, const schema::Job& job, std::vector<schema::Home>& homes) {
+  for (const schema::TaskGroup& group : job.task_groups()) {
+    for (const model::GroupData& data : model::group_data(group)) {
+      for (schema::Home& home : homes_with(snapshot, job.namespace_(), data)) {
+        const bool is_unused = home.job_id().empty() && home.users().empty();
+        if (is_unused && !std::ranges::contains(homes, home_key(home), home_key)) homes.push_back(std::move(home));
+      }
+    }
+  }
+}
+
 }  // namespace
 
 bool mounts(const schema::Job& job, const schema::TaskGroup& group, const schema::HomeData& data, Access access) {
@@ -99,12 +111,15 @@ NamedHomes homes_named(const state::Snapshot& snapshot, std::string_view space, 
   if (word.empty()) return {};
 
   NamedHomes named{homes_of_job(snapshot, space, word)};
-  const bool is_job = snapshot.job(space, word).has_value();
+  const auto job = snapshot.job(space, word);
+  const bool is_job = job.has_value();
   for (schema::Home& home : tables::kHomesByUser.list(snapshot, state::job_key(space, word))) {
     const auto is_the_job = [&](const GroupOfJob& user) { return user.job.id() == word; };
     if (!is_job || std::ranges::any_of(groups_using(snapshot, home), is_the_job))
       named.homes.push_back(std::move(home));
   }
+
+  if (is_job && (job->periodic() || job->parameterized())) add_unused_volumes(snapshot, job->decode(), named.homes);
 
   if (is_job || !named.homes.empty()) return named;
   return {homes_of_volume(snapshot, space, std::string(word)), std::string(word)};

@@ -574,6 +574,23 @@ TEST_F(StandbyRules, AVolumeWithoutAJobIsCopiedAndBackedUpUnderItsName) {
   EXPECT_EQ(volumes::homes_named(snapshot(), "default", "pg").homes.size(), 1U);
 }
 
+TEST_F(StandbyRules, APeriodicJobHasItsVolumeBeforeARunHasBeenRecorded) {
+  begin();
+  const schema::Home volume = add_volume("reports");
+  add_volume("other");
+
+  schema::Job report = db_;
+  report.set_id("report");
+  report.set_type("batch");
+  report.mutable_periodic()->set_enabled(true);
+  (*report.mutable_task_groups(0)->mutable_tasks(0)->mutable_config())["volumes"].set_text("reports:/data");
+  submit(report);
+
+  const std::vector<schema::Home> homes = volumes::homes_named(snapshot(), "default", "report").homes;
+  ASSERT_EQ(homes.size(), 1U);
+  EXPECT_EQ(homes[0].name(), volume.name());
+}
+
 TEST_F(StandbyRules, AVolumeOfAnInstanceHasNoSecondHistory) {
   begin();
   EXPECT_TRUE(volumes::data_to_save(snapshot(), add_volume("pg")).empty());
