@@ -125,8 +125,9 @@ class Teller {
     for (const schema::Condition& one : found) {
       if (!troubles_.insert(one.cause() + (one.task_output().empty() ? "" : "+")).second) continue;
       tell(std::format("{}: {}", one.severity() == "info" ? "Note" : "Problem", show_condition(one, "      ")));
-      // Two copies of the data, as after a failover, hold no release up.
-      has_problem_ = has_problem_ || (one.severity() != "info" && one.kind() != "data-split");
+      // Neither two copies of the data, as after a failover, nor an old task's secret holds a release up.
+      const bool is_no_obstacle = one.kind() == "data-split" || one.kind() == "secret-outdated";
+      has_problem_ = has_problem_ || (one.severity() != "info" && !is_no_obstacle);
     }
   }
 

@@ -183,6 +183,26 @@ TEST_F(BackupConditions, ARunningRestoreIsNotAdvisedAgain) {
   EXPECT_EQ(advice(), "Wait for the restore that runs on node spare.");
 }
 
+TEST_F(BackupConditions, TheAdvisedRestoreOverwritesOnlyANewerCopy) {
+  schema::BackupRepository row = server::repository_of(home);
+  row.mutable_latest()->set_time((cluster.loop.wall() + -1h).unix_ns);
+  write(tables::kBackupRepositories.put(row.path(), row));
+
+  schema::Standby standby;
+  *standby.mutable_instance() = volumes::instance_of(home);
+  standby.set_node_id(node);
+  standby.mutable_moment()->set_node_id(node);
+  const auto advice_with_copy = [&](Duration age) {
+    standby.set_copied_at((cluster.loop.wall() + -age).unix_ns);
+    write(tables::kStandbys.put(volumes::home_key(home), standby));
+    Findings out;
+    const Advice advice = how_to_recover(cluster.snapshot(), home).value_or("");
+    return out.add(kDataLost, "", {"lost", advice}).condition.next_step();
+  };
+  EXPECT_TRUE(advice_with_copy(1min).contains("backup restore -overwrite")) << advice_with_copy(1min);
+  EXPECT_FALSE(advice_with_copy(2h).contains("-overwrite"));
+}
+
 TEST_F(BackupConditions, AClusterThatDoesNotWriteToItsTargetMayMissLaterBackups) {
   schema::BackupRepository row = server::repository_of(home);
   row.mutable_latest()->set_time(cluster.loop.wall().unix_ns);

@@ -30,7 +30,10 @@ std::optional<Advice> how_to_recover(const state::Snapshot& snapshot, const sche
   // A restored state knows only of the backups before its snapshot. A restore takes the target's latest.
   if (server::backups_are_paused(snapshot)) backup += " (or a later one, if the target has it)";
   const std::string word = volumes::word_for(snapshot, home);
-  Advice restore = "restore " + backup + " with " + steps::restore_backup({home.namespace_(), word}, home.name());
+  const bool has_newer_copy = failover && set.standby.copied_at() > saved_at;
+  const auto copy = has_newer_copy ? steps::NewerCopy::kGivenUp : steps::NewerCopy::kNone;
+  Advice restore = "restore " + backup + " with " + steps::restore_backup({home.namespace_(), word}, home.name(), copy);
+  if (has_newer_copy) restore += ", which gives up the newer copy";
 
   const bool is_doubtful = !repository->check_error().empty() || !repository->trial().error().empty();
   if (is_doubtful) restore += " (its last check has failed: see " + steps::show_backups() + ")";

@@ -501,14 +501,14 @@ Advice fail_over_replacing(const Copy& copy) {
   return failover(CommandLine("job home failover -replace"), copy, "Fail over and replace", request);
 }
 
-Advice restore_backup(Named job, std::string_view instance) {
+Advice restore_backup(Named job, std::string_view instance, NewerCopy copy) {
   const auto body = [&](const char* member) {
     return std::format(R"({{"{}":{},"Instance":{}}})", member, in_json(job.id), in_json(instance));
   };
   const Request request{"PUT", "/v1/backups/restore?namespace=" + percent_encode(job.space), body("TargetJob")};
   schema::AdviceCall call = asking(std::format("Restore {}?", instance), button("Restore", request, "submit-job"));
   call.set_plan(body("PlanJob"));
-  return CommandLine("backup restore")
+  return CommandLine(copy == NewerCopy::kGivenUp ? "backup restore -overwrite" : "backup restore")
       .in(job.space)
       .option("-instance", instance)
       .operand(job.id)

@@ -149,7 +149,8 @@ Advice remove_member(const Member& member, std::string_view node_id);
 Advice purge_node(std::string_view node_id);
 
 // These have a button that first shows the servers' plan.
-Advice restore_backup(Named job, std::string_view instance);
+enum class NewerCopy : uint8_t { kNone, kGivenUp };
+Advice restore_backup(Named job, std::string_view instance, NewerCopy copy = NewerCopy::kNone);
 Advice fail_over(const Copy& copy);
 Advice fail_over_replacing(const Copy& copy);
 
