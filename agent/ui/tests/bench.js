@@ -1,7 +1,7 @@
 // The measurements of bench/report/ui. Each prints: name|ours|peer|ratio|goal|met
 import { readdirSync, readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
-import { agent, call, launch, openPage, rootToken, sleep, until } from "./browser.js";
+import { agent, call, launch, openPage, programs, rootToken, sleep, until } from "./browser.js";
 
 const report = (...fields) => console.log(fields.join("|"));
 const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
@@ -64,7 +64,7 @@ async function load(peer) {
     theirs ? ">= 5x" : "",
     !theirs || ratio >= 5,
   );
-  const assets = `${process.env.STEPPE_BIN ?? "/src/build/release/bin"}/../agent/ui/bundle/assets`;
+  const assets = `${programs}/../agent/ui/bundle/assets`;
   const kb = total(readdirSync(assets).map((name) => gzipSync(readFileSync(`${assets}/${name}`)).length)) / 1000;
   report("all files of the UI, gzip", `${kb.toFixed(0)} KB`, "", "", "<= 600 KB", kb <= 600);
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
 
+export const programs = process.env.STEPPE_BIN || "/src/build/release/bin";
 export const agent = process.env.STEPPE_ADDR;
 export const rootToken = process.env.NOMAD_TOKEN ?? "";
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

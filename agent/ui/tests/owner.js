@@ -1,12 +1,12 @@
 // What the tests of backups, volumes, notifications and HTTPS share.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { accessibilityFindings, agent, openPage, person, rootToken } from "./browser.js";
+import { accessibilityFindings, agent, openPage, person, programs, rootToken } from "./browser.js";
 
 const FLAG = /(^|[\s("`])-[a-z][a-z-]{2,}.*/m;
 const PHONE = { width: 390, height: 800 };
 
-export const steppe = (...words) => execFileSync(`${process.env.STEPPE_BIN}/steppe`, words, { encoding: "utf8" });
+export const steppe = (...words) => execFileSync(`${programs}/steppe`, words, { encoding: "utf8" });
 
 /** Runs the scenes in their order. */
 export async function play(scenes) {

@@ -29,7 +29,7 @@ const team = await signIn(teamToken, "jobs/run");
 await team.page.locator("input[type=file]").setInputFiles(file);
 await team.see("shared/db");
 await team.press("Plan");
-await team.see("Not granted here");
+await team.see("Beyond the job's namespace");
 await team.press("Grant");
 await team.button("Grant").waitFor({ state: "detached" });
 await browser.close();

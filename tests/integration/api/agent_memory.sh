@@ -4,7 +4,8 @@
 configure
 printf 'plugin "raw_exec" {\n config { enabled = true }\n}\ntelemetry {\n prometheus_metrics = true\n publish_allocation_metrics = true\n}\n' \
   >>"$work/agent.hcl"
-start_node
+# Each thread's heap keeps free pages, and a busy host uses more threads. With one heap, only a leak adds up.
+MALLOC_ARENA_MAX=1 start_node
 expect "a variable is written" steppe var put nomad/jobs word=hello
 
 unfinished() { get "$STEPPE_ADDR/v1/jobs" | jq 'map(select(.Status != "dead")) | length'; }

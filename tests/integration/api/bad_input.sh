@@ -39,7 +39,7 @@ state() {
   local what
   for what in jobs evaluations allocations deployments; do steppe operator api "/v1/$what?namespace=*" | jq -S -c 'map(.ID)|sort'; done
   steppe job status
-  find "$work/data" "$work" -maxdepth 6 -not -path "$work/body" -not -path "$work/err" -not -path "$work/out" -not -path "$work/in*" -not -path "$work/agent.log" | LC_ALL=C sort -u
+  find "$work/data" "$work" -maxdepth 6 -not -path "$work/body" -not -path "$work/err" -not -path "$work/out" -not -path "$work/in*" -not -path "$work/agent.log" -not -path "*/server/changes/*" | LC_ALL=C sort -u
   ls -1A / /etc
 }
 open_files() { ls "/proc/$agent_pid/fd" | wc -l; }

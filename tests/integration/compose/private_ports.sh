@@ -179,10 +179,10 @@ must steppe cluster settings private-ports=on
 until_text "the setting closes it under its task" '^closed$' $fetch 10.96.0.11 "$far"
 
 must on c1 nft "table inet outer { chain c { type filter hook prerouting priority -300; iifname eth0 tcp dport $far drop; }; }"
-until_text "a blocked port is a condition" "route-unreachable: .*far.test.*port $far of node c1 \(no answer" conditions_of far
-expect_text "and its route is not served" 'far.test .* unreachable ' steppe ingress status
+until_text "a blocked port is relayed" 'far.test .* served \(relayed\)' steppe ingress status
+until_text "so its name answers" '^secret$' ask far.test
 must on c1 nft flush ruleset
-until_text "after a reload of the firewall, it is served again" 'far.test .* served ' steppe ingress status
+until_text "after a reload of the firewall, it is served directly again" 'far.test .* served  ' steppe ingress status
 closed "and the port is still closed" $fetch 10.96.0.11 "$far"
 
 stays_private() {

@@ -28,6 +28,15 @@ free_zeros() {
 free_zeros &
 disown
 
+# While its events show that the download advances, the wait for JOB does not count.
+while_downloading() {
+  local before='' now
+  while now=$(events_of "$1") && [ "$now" != "$before" ]; do
+    before=$now
+    sleep 30
+  done
+}
+
 make_program app 1
 truncate -s $((bytes + 1)) app
 refused "a larger file is refused" "may have $((bytes >> 30)) GiB" steppe content upload app
@@ -35,6 +44,7 @@ truncate -s "$bytes" app
 content_job large exec $'command = "/bin/sh"\nargs = ["-c", "stat -c %s local/app; exec sleep 9999"]' 'artifact { source = "./app" }' \
   "ephemeral_disk { size = 300 }"
 expect "the largest artifact is uploaded" steppe job run -detach large.hcl
+while_downloading large
 STEPPE_TEST_TRIES=3000 until_text "and reaches its task" "^$bytes\$" versions_of large || events_of large
 must steppe job stop -purge large
 
@@ -61,5 +71,6 @@ echo '{"imageLayoutVersion": "1.0.0"}' >image/oci-layout
 expect "the largest layer is pushed" steppe container image push image large:1
 image_job image steppe.internal/large:1
 must steppe job run -detach image.hcl
+while_downloading image
 STEPPE_TEST_TRIES=3000 until_text "and its task has that file" "^$((bytes - header_end - 1024))\$" versions_of image || events_of image
 end_test

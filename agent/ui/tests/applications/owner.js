@@ -1,7 +1,7 @@
 // What the tests of applications share: a signed-in owner, small jobs, and a runner of steps.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { agent, call, launch, openPage, person, rootToken, until } from "../browser.js";
+import { agent, call, launch, openPage, person, programs, rootToken, until } from "../browser.js";
 import { photograph } from "../screenshots.js";
 
 const browser = await launch();
@@ -86,7 +86,7 @@ export const taskHas = (id, entry) =>
   until(`${id} has ${entry}`, () => {
     const command = ["alloc", "exec", "-i=false", "-t=false", "-job", id, "env"];
     try {
-      const printed = execFileSync(`${process.env.STEPPE_BIN}/steppe`, command, { encoding: "utf8", stdio: "pipe" });
+      const printed = execFileSync(`${programs}/steppe`, command, { encoding: "utf8", stdio: "pipe" });
       return printed.split("\n").includes(entry);
     } catch {
       return false; // It is starting.

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
-import { call, until } from "../browser.js";
+import { call, programs, until } from "../browser.js";
 import { deployed, itemsOf, jobOf, project, purge, runSteps, signIn, taskHas } from "./owner.js";
 
 const { page, confirm, editor, env, follow, look, open, plan, press, replace, run, see, text } = await signIn();
@@ -93,7 +93,7 @@ await runSteps({
     for (const mood of ["first", "second"]) {
       writeFileSync("blog/compose.yaml", project().replace("calm", mood));
       writeFileSync("blog/.env", `API_KEY=${mood}`);
-      execFileSync(`${process.env.STEPPE_BIN}/steppe`, ["compose", "up"], { cwd: "blog", stdio: "pipe" });
+      execFileSync(`${programs}/steppe`, ["compose", "up"], { cwd: "blog", stdio: "pipe" });
     }
     await call("PUT", "/v1/job/blog/revert", { JobID: "blog", JobVersion: 0 });
     await open("jobs/blog@default/edit");
@@ -101,8 +101,7 @@ await runSteps({
     await see("MOOD: first");
   },
   async "an unchanged `compose up` keeps the secret that the editor has set, and `var patch` reaches it"() {
-    const steppe = (...words) =>
-      execFileSync(`${process.env.STEPPE_BIN}/steppe`, words, { cwd: "blog", stdio: "pipe" });
+    const steppe = (...words) => execFileSync(`${programs}/steppe`, words, { cwd: "blog", stdio: "pipe" });
     steppe("var", "patch", "nomad/jobs/blog/web/web", "API_KEY=leaked");
     await open("jobs/blog@default/edit");
     await env.fill("API_KEY=fresh");
