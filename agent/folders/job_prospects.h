@@ -1,5 +1,6 @@
 #pragma once
 
+#include "agent/endpoint/identity.h"
 #include "agent/folders/job_judgement.h"
 
 // Finds out whether a folder's job could start.
