@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "agent/model/groups/given_values.h"
+#include "agent/model/compose_secrets/given_values.h"
 #include "init/base/result.h"
 
 // All versions of a service read one variable. An item that a version reads is never overwritten: a changed value gets

@@ -237,16 +237,19 @@ TEST_F(TenancyOfCluster, OnlyAProjectsVariableKeepsTheChecksumOfAReplacedValue) 
   (*project.mutable_job()->mutable_meta())["steppe_compose"] = "true";
   c.call<Method::kJobRegister>(project);
   c.call<Method::kJobRegister>(job_in("default", "plain", 1));
+  write(putting("nomad/jobs/shop/web/main", "123456789"));
+  EXPECT_EQ(read("nomad/jobs/shop/web/main").given_size(), 1);
+
   for (const char* value : {"123456789", "second", "third"}) {
-    write(putting("nomad/jobs/shop/db/db", value));
-    write(putting("nomad/jobs/plain/db/db", value));
+    write(putting("nomad/jobs/shop/web/main", value));
+    write(putting("nomad/jobs/plain/web/main", value));
   }
 
-  const schema::Variable stored = read("nomad/jobs/shop/db/db");
+  const schema::Variable stored = read("nomad/jobs/shop/web/main");
   ASSERT_EQ(stored.given_size(), 1);
   EXPECT_EQ(stored.given(0).checksum(), "e3069283");
   EXPECT_EQ(stored.items().size(), 1U);
-  EXPECT_EQ(read("nomad/jobs/plain/db/db").given_size(), 0);
+  EXPECT_EQ(read("nomad/jobs/plain/web/main").given_size(), 0);
 }
 
 TEST_F(TenancyOfCluster, AVariableMayComeBeforeItsNamespace) {

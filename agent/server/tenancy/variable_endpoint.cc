@@ -4,8 +4,9 @@
 #include <format>
 
 #include "agent/endpoint/denial.h"
-#include "agent/model/groups/given_values.h"
+#include "agent/model/compose_secrets/given_values.h"
 #include "agent/model/settings/job_settings.h"
+#include "agent/model/update_kind.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"
 #include "agent/server/core/namespace_rules.h"
@@ -46,14 +47,19 @@ VariableRow::Lock lock_shown_to(const endpoint::Call& call) {
   return management ? VariableRow::Lock::kShown : VariableRow::Lock::kHidden;
 }
 
-// Its path is nomad/jobs/PROJECT/GROUP/TASK.
-bool is_of_compose_service(const Snapshot& snapshot, const schema::Variable& variable) {
-  if (!variable.path().starts_with("nomad/jobs/")) return false;
-  const auto parts = split(variable.path(), '/');
-  if (parts.size() != 5) return false;
+// Release 0.3.0 has stored a Compose service's variable, nomad/jobs/PROJECT/GROUP/TASK, without checksums.
+void add_missing_checksums(const Snapshot& snapshot, const VariableRow& row, schema::Variable& opened) {
+  if (!opened.given().empty() || !row.path().starts_with("nomad/jobs/")) return;
+  const auto parts = split(row.path(), '/');
+  const auto stored = parts.size() == 5 ? snapshot.job(row.space(), parts[2]) : std::nullopt;
+  if (!stored) return;
 
-  const auto job = snapshot.job(variable.namespace_(), parts[2]);
-  return job && job_settings::kCompose.of(job->decode()).is_on();
+  const schema::Job job = stored->decode();
+  const schema::TaskGroup* group = model::find_group(job, parts[3]);
+  if (group == nullptr || !job_settings::kCompose.of(job).is_on()) return;
+
+  const auto task = std::ranges::find(group->tasks(), parts[4], &schema::Task::name);
+  if (task != group->tasks().end()) *opened.mutable_given() = model::assume_given(opened, *task);
 }
 
 Outcome<std::optional<uint64_t>> variable_cas(const std::string& text) {
@@ -105,6 +111,7 @@ io::Task<Outcome<>> VariableEndpoint::read(const schema::VariableReadRequest& re
     if (!row) return snapshot.item_index(tables::kVariables);
     *reply.mutable_variable() = row->metadata(lock_shown_to(call));
     STEPPE_TRY_VOID(open_variable(*core_.keyring, *row, *reply.mutable_variable()));
+    add_missing_checksums(snapshot, *row, *reply.mutable_variable());
     return row->item.modify_index();
   };
   co_return co_await answer(core_, request.query(), call, reply.mutable_meta(), look);
@@ -332,8 +339,7 @@ VariableEndpoint::Verdict VariableEndpoint::judge_put(const Order& order, const 
     schema::Variable replaced;
     if (row) (void)open_variable(*core_.keyring, *row, replaced);
     note_item_times(replaced, sent, record);
-    if (replaced.given().empty() && is_of_compose_service(snapshot, sent))
-      *replaced.mutable_given() = model::assume_given(replaced);
+    if (row) add_missing_checksums(snapshot, *row, replaced);
 
     schema::VariableItems items;
     *items.mutable_values() = sent.items();

@@ -89,7 +89,10 @@ expect "and the others have run all along" test "$web" = "$(compose ps -q web)"
 must compose up
 expect_text "an unchanged up accepts a completed service" 'Nothing has changed' compose up
 must steppe var patch nomad/jobs/shop/db/db WORD=rotated
-expect_text "up keeps a value that was set in the cluster" 'WORD keeps the value that was set in nomad/jobs/shop/db/db' compose up db
+stop_agent_on s1 KILL
+start_agent_on s1
+await compose exec db true
+expect_text "up keeps a value that was set in the cluster before a crash" 'WORD keeps the value that was set in nomad/jobs/shop/db/db' compose up db
 must compose restart db
 expect_text "which the service gets" '^rotated$' compose exec db sh -c 'echo $WORD'
 must steppe var put -force nomad/jobs/shop/db/db WORD=replaced
@@ -97,6 +100,10 @@ expect_text "also one that has replaced the whole variable" 'WORD keeps the valu
 expect_text "which the service gets too" '^replaced$' compose exec db sh -c 'echo $WORD'
 expect_text "and so does a one-off container" '^replaced$' compose run --rm --no-deps db sh -c 'echo $WORD'
 expect_text "unless it is given another" '^second$' compose run --rm --no-deps -e WORD=second db sh -c 'echo $WORD'
+must steppe operator api -X PUT '/v1/var/nomad/jobs/shop/db/db?lock-acquire' <<<'{"Lock": {"ID": "mine", "TTL": "10m"}}'
+WORD=third refused "up says that a variable is locked" 'has changed or locked this variable' compose up db
+no_match "without its secrets" replaced "$work/out"
+must steppe operator api -X PUT '/v1/var/nomad/jobs/shop/db/db?lock-release' <<<'{"Lock": {"ID": "mine"}}'
 must compose exec web touch /tmp/ill
 until_text "a check fails" unhealthy compose ps
 refused "and an unchanged up names its service" 'web is unhealthy' compose up

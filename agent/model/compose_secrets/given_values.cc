@@ -1,5 +1,6 @@
-#include "agent/model/groups/given_values.h"
+#include "agent/model/compose_secrets/given_values.h"
 
+#include <algorithm>
 #include <format>
 #include <map>
 #include <ranges>
@@ -36,6 +37,17 @@ bool sets_new_value(const schema::Variable& before, const schema::Variable& sent
   return !before.items().contains(item) || before.items().at(item) != sent.items().at(item);
 }
 
+// A file's name may have characters that an item's name has not, so only their numbers are compared.
+std::string_view name_in_files(const std::string& item, const schema::Task& reader) {
+  const std::string_view name = unnumbered_name(item);
+  const auto has_the_number = [&](const schema::Template& file) {
+    return file.dest_path().ends_with(item.substr(name.size()));
+  };
+  const bool is_own_name =
+      name.empty() || reader.env().contains(item) || std::ranges::any_of(reader.templates(), has_the_number);
+  return is_own_name ? item : name;
+}
+
 }  // namespace
 
 schema::GivenValue given_value(std::string_view name, std::string_view value, std::string_view item) {
@@ -51,12 +63,10 @@ std::string_view unnumbered_name(std::string_view item) {
   return end != std::string_view::npos && parse_uint(item.substr(end + 2)).ok() ? item.substr(0, end) : "";
 }
 
-GivenValues assume_given(const schema::Variable& stored) {
+GivenValues assume_given(const schema::Variable& stored, const schema::Task& reader) {
   GivenValues out;
-  for (const auto& [item, value] : std::map<std::string, std::string>(stored.items().begin(), stored.items().end())) {
-    *out.Add() = given_value(item, value, item);
-    if (const std::string_view name = unnumbered_name(item); !name.empty()) *out.Add() = given_value(name, value, item);
-  }
+  for (const auto& [item, value] : std::map<std::string, std::string>(stored.items().begin(), stored.items().end()))
+    *out.Add() = given_value(name_in_files(item, reader), value, item);
   return out;
 }
 

@@ -1,4 +1,4 @@
-#include "agent/model/groups/given_values.h"
+#include "agent/model/compose_secrets/given_values.h"
 
 #include <gtest/gtest.h>
 
@@ -42,9 +42,15 @@ TEST(GivenValues, AnEntryWithoutAChecksumNamesAnotherItem) {
   EXPECT_EQ(given_as_text(given_after_write(before, sent)), "A e3069283 A__2;B  B;");
 }
 
-TEST(GivenValues, ANumberedItemMayBeAVersionOrAName) {
-  EXPECT_EQ(given_as_text(assume_given(variable_with({{"A__2", ""}, {"A__B", ""}}))),
-            "A__2 00000000 A__2;A 00000000 A__2;A__B 00000000 A__B;");
+TEST(GivenValues, TheReaderTellsAVersionFromAName) {
+  schema::Task reader;
+  (*reader.mutable_env())["A"] = "${secret.compose.A__2}";
+  (*reader.mutable_env())["B__2"] = "${secret.compose.B__2}";
+  reader.add_templates()->set_dest_path("secrets/my-key__3");
+
+  const auto stored = variable_with({{"A__2", ""}, {"A__B", ""}, {"B__2", ""}, {"my_key__3", ""}});
+  EXPECT_EQ(given_as_text(assume_given(stored, reader)),
+            "A 00000000 A__2;A__B 00000000 A__B;B__2 00000000 B__2;my_key__3 00000000 my_key__3;");
 }
 
 }  // namespace
