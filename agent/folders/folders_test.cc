@@ -120,7 +120,7 @@ TEST_F(Folders, AnAppliedJobIsTheSameAndNeedsNoWrite) {
   EXPECT_EQ(plan(web_at("b")).state(), "changed");
 }
 
-TEST_F(Folders, AProjectsJobThatNamesNoTypeIsJudgedAsAnUpdate) {
+TEST_F(Folders, AProjectsJobIsWarnedOfWhateverTypeItNames) {
   schema::FolderObject object = web_at("a");
   (*object.mutable_job()->mutable_meta())["steppe_compose"] = "true";
   deploy(object);
@@ -130,6 +130,9 @@ TEST_F(Folders, AProjectsJobThatNamesNoTypeIsJudgedAsAnUpdate) {
   schema::Service& service = *object.mutable_job()->mutable_task_groups(0)->add_services();
   service.set_name("web");
   service.set_provider("nomad");
+  EXPECT_THAT(plan(object).notes(), testing::Contains(HasSubstr("shutdown_delay")));
+
+  object.mutable_job()->set_type("system");
   EXPECT_THAT(plan(object).notes(), testing::Contains(HasSubstr("shutdown_delay")));
 }
 

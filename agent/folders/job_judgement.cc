@@ -121,16 +121,15 @@ endpoint::Outcome<AdmittedJob> admit_declared(const server::Core& core, const st
   AdmittedJob admitted{.job = object.job()};
   schema::Job& job = admitted.job;
   job.set_namespace_(object.key().namespace_());
+  job.set_id(object.key().name());
 
   // `compose up` purges a project whose type changes, so that is no update.
   const std::string type = job.type().empty() ? "service" : job.type();
   const bool is_purged = stored && job.meta().contains(job_settings::kCompose.key) && stored->type() != type;
-  job.set_id(object.key().name() + (is_purged ? "-trial" : ""));
-  STEPPE_TRY(server::Admission admission, server::admit_job(core, snapshot, &job));
-  job.set_id(object.key().name());
+  const auto registered = is_purged ? server::RegisteredJob::kPurgedFirst : server::RegisteredJob::kUpdated;
+  STEPPE_TRY(server::Admission admission, server::admit_job(core, snapshot, &job, registered));
   job.set_stop(object.starts_stopped() && (!stored || stored->stop()));
-  // Under the other id, the warnings would say that its tasks may not read their own variables.
-  if (!is_purged) admitted.warnings = std::move(admission.verdict.warnings);
+  admitted.warnings = std::move(admission.verdict.warnings);
 
   for (const schema::TaskGroup& group : job.task_groups()) admitted.counts[group.name()] = group.count();
   if (stored) keep_counts_and_digests(snapshot, entry, *stored, admitted);

@@ -86,7 +86,9 @@ struct Admission {
 
 // What every job passes before it is planned or registered: canonical form, region, validation, the rules against the
 // version that is registered now. Changes `job`. 500 with Nomad's text when it may not be.
-endpoint::Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, schema::Job* job);
+enum class RegisteredJob : uint8_t { kUpdated, kPurgedFirst };
+endpoint::Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, schema::Job* job,
+                                       RegisteredJob registered = RegisteredJob::kUpdated);
 // What the cluster allows a job of this node pool.
 model::JobLimits job_limits(const Core& core, const state::Snapshot& snapshot, const std::string& node_pool);
 // Keeps the registered counts of groups that still exist.

@@ -173,7 +173,7 @@ void warn_of_waiting(const schema::Job& job, model::Verdict* verdict) {
   if (job.stop()) verdict->warnings.emplace_back("the job has \"Stop\": true and does not run; leave it out to run it");
 }
 
-Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, schema::Job* job) {
+Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, schema::Job* job, RegisteredJob registered) {
   const bool is_one_off = model::is_one_off_job(*job);
   if (is_one_off) STEPPE_TRY_VOID(adopt_one_off(snapshot, *job));
   take_pool_of_namespace(snapshot, job);
@@ -184,7 +184,7 @@ Outcome<Admission> admit_job(const Core& core, const state::Snapshot& snapshot, 
   model::add_implied_constraints(job);
   addresses::add_constraints(snapshot, *job);
   STEPPE_TRY_VOID(check_job_size(*job));
-  const auto existing = snapshot.job(job->namespace_(), job->id());
+  const auto existing = registered == RegisteredJob::kUpdated ? snapshot.job(job->namespace_(), job->id()) : std::nullopt;
   model::JobLimits limits = job_limits(core, snapshot, job->node_pool());
   limits.exposes_registered = existing && !model::misplaced_exposes(*job).empty() && !model::misplaced_exposes(existing->decode()).empty();
   model::Verdict verdict = model::validate(*job, limits);
