@@ -12,7 +12,10 @@ EndReason end_reason(const state::Snapshot& snapshot, const Tracker& tracker, co
     const auto job = snapshot.job(subject.space, subject.id);
     if (!job) return kEndRemoved;
     if (job->stop()) return kEndStopped;
-    if (ended.kind() == kAccessDenied.name || ended.kind() == kCallDenied.name) return kEndRecovered;
+    // No other problem hides these, so they end only with their cause.
+    for (const Kind& kind : {kAccessDenied, kCallDenied, kSecretOutdated}) {
+      if (ended.kind() == kind.name) return kEndRecovered;
+    }
   }
 
   for (const schema::Condition* other : tracker.all_of(subject)) {

@@ -33,7 +33,7 @@ std::optional<Advice> how_to_recover(const state::Snapshot& snapshot, const sche
   const bool has_newer_copy = failover && set.standby.copied_at() > saved_at;
   const auto copy = has_newer_copy ? steps::NewerCopy::kGivenUp : steps::NewerCopy::kNone;
   Advice restore = "restore " + backup + " with " + steps::restore_backup({home.namespace_(), word}, home.name(), copy);
-  if (has_newer_copy) restore += ", which gives up the newer copy";
+  if (has_newer_copy) restore += ", which gives up the newer copy and any data that the job still has";
 
   const bool is_doubtful = !repository->check_error().empty() || !repository->trial().error().empty();
   if (is_doubtful) restore += " (its last check has failed: see " + steps::show_backups() + ")";
