@@ -28,3 +28,13 @@ unpack_release() {
   # shellcheck disable=SC2154 # lib/agent.sh sets work
   must dpkg-deb -x "$package" "$work/$1"
 }
+
+# previous_site_image NAME BUILD-WORDS...: like site_image, but with that release's builder, programs and spec.
+previous_site_image() {
+  [ $$ != 1 ] || return 0
+  local specs=/tmp/image-$previous_commit
+  mkdir -p "$specs"
+  git -c safe.directory=/src -C /src archive "$previous_commit:image" | tar -x -C "$specs" ||
+    { echo "FAILED  this checkout lacks commit $previous_commit: run git fetch --unshallow"; exit 1; }
+  programs=$previous_programs builder=$previous_programs/steppe-image site_image "$@"
+}

@@ -2,9 +2,9 @@
 # (long) (machines) A machine of the previous release, with 512 MiB, upgrades, takes a profile, upgrades by a delta, and panics.
 . /src/tests/integration/lib/site_images.sh
 . /src/tests/integration/lib/previous_release.sh
-old=$site_programs
-! find_previous_programs || old=$previous_programs
-programs=$old builder=$old/steppe-image site_image previous -var version=0.1.0 -var shares=true -disk 1GiB
+old=$site_programs old_image=site_image
+! find_previous_programs || old=$previous_programs old_image=previous_site_image
+$old_image previous -var version=0.1.0 -var shares=true -disk 1GiB
 site_image with-shares -var version=0.2.0 -var shares=true
 site_image with-zram -var version=0.2.1 -var shares=true -var zram=true
 site_image next -var version=0.1.1

@@ -8,7 +8,7 @@ if ! find_previous_programs; then
   echo "SKIPPED the upgrade: put programs-$previous_commit.tar.xz into STEPPE_RELEASES, or run tools/previous/build"
   exit 0
 fi
-programs=$previous_programs builder=$previous_programs/steppe-image site_image first -var version=0.1.0 -disk 1GiB
+previous_site_image first -var version=0.1.0 -disk 1GiB
 site_image next -var version=0.1.1
 . /src/tests/integration/lib/site_machines.sh
 . /src/tests/integration/lib/postgres.sh
