@@ -14,4 +14,10 @@ done
 
 expect_text "another licence is refused" 'check what the licence of x asks' env PYTHONPATH=tools/package \
   python3 -Bc 'import notices; notices.unpacked("x", "MIT AND SSPL-1.0", notices.Path("."))'
+
+expect "the builder's container image is made" tools/channel/container "$work/builder.tar.gz" 0.1.0
+tar -xzOf "$work/builder.tar.gz" layer.tar | tar -t >"$work/files"
+for package in bash ipxe; do
+  expect "it has the copyright of $package" grep -qx "./usr/share/doc/$package/copyright" "$work/files"
+done
 end_test
