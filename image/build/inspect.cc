@@ -9,6 +9,7 @@
 #include "image/rootfs/scan.h"
 #include "init/base/text.h"
 #include "init/boot/first_root.h"
+#include "init/boot/lockdown.h"
 #include "init/machine/hardening/read_back.h"
 #include "init/upgrade/verify/fitness.h"
 
@@ -57,6 +58,18 @@ std::string module_fault(const Inspection& image) {
   return {};
 }
 
+// Those on the kernel's command line, and those that PID 1 raises.
+std::vector<std::string> arguments_in_force(const Inspection& image) {
+  std::vector<std::string> words = hardening::command_words(image.arguments);
+  const fs::Node* late = image.root.find(boot::kLateArgumentsFile);
+  if (late == nullptr) return words;
+
+  for (const std::string_view line : split(late->bytes(), '\n')) {
+    if (std::ranges::contains(boot::kLateArguments, line.substr(0, line.find('=')))) words.emplace_back(line);
+  }
+  return words;
+}
+
 // Whether the parts that make the table true are the ones that it asks for: PID 1's settings and the kernel's arguments.
 std::string hardening_fault(const Inspection& image) {
   if (!image.hardening) return std::format("no /{}", hardening::kTableFile);
@@ -64,7 +77,7 @@ std::string hardening_fault(const Inspection& image) {
   const fs::Node* settings = image.root.find(hardening::kSettingsFile);
   if (settings == nullptr || settings->bytes() != hardening::settings_file(*image.hardening))
     return std::format("/{} is not what the table says", hardening::kSettingsFile);
-  const auto words = hardening::command_words(image.arguments);
+  const auto words = arguments_in_force(image);
   for (const hardening::Row& row : image.hardening->rows) {
     if (row.kind != hardening::Kind::kArgument || !row.applied) continue;
     const bool absent = row.value == hardening::kAbsent;
