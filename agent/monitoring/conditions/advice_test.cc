@@ -92,6 +92,7 @@ std::vector<Advice> other_steps(const std::string& name) {
           steps::list_nodes(),
           steps::node_details(id),
           steps::machine_logs(id),
+          steps::machine_extensions(id),
           steps::machine_disks(id),
           steps::reboot_machine(id),
           steps::repair_machine(id),

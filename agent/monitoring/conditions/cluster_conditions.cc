@@ -58,7 +58,24 @@ void examine_certificates(const std::vector<server::ExpiringCertificate>& all, W
   out.add(kCertificateExpiring, "", {cause, step}).condition.set_count(std::ssize(all));
 }
 
-void examine_hardware(const schema::Node& node, Findings& out) {
+// Only a driver that works tells its version, and only NVIDIA's has one.
+bool lacks_driver(const schema::NodeDeviceResource& model) {
+  const char* proof = model.vendor() == "nvidia" ? "driver_version" : "kernel_driver";
+  return model.attributes().contains("pci_vendor_id") && !model.attributes().contains(proof);
+}
+
+Advice advise_on_device(const state::Snapshot& snapshot, const std::string& node_id,
+                        const schema::NodeDeviceResource& model) {
+  if (!lacks_driver(model))
+    return "check its cooling, power and cables; " + steps::node_details(node_id) + " shows its readings";
+
+  schema::MachineReport machine;
+  if (!tables::kMachines.read(snapshot, node_id, machine))
+    return "install its driver on that host, or see the kernel's log for why the driver has not loaded";
+  return "see " + steps::machine_extensions(node_id) + " for whether the machine has its driver, and why that has not loaded";
+}
+
+void examine_hardware(const state::Snapshot& snapshot, const schema::Node& node, Findings& out) {
   if (const std::string full = node_attribute(node, "unique.storage.full"); !full.empty())
     out.add(kNodeFull, "",
             {full, "delete data, remove unused images with " + steps::prune_images(node.id()) +
@@ -71,7 +88,7 @@ void examine_hardware(const schema::Node& node, Findings& out) {
       out.add(kDeviceUnhealthy, device.id(),
               {std::format("{} {} ({}) is unhealthy: {}", model.type() == "gpu" ? "GPU" : "device", device.id(),
                            model.name(), device.health_description()),
-               "check its cooling, power and cables; " + steps::node_details(node.id()) + " shows its readings"});
+               advise_on_device(snapshot, node.id(), model)});
     }
   }
 }
@@ -351,7 +368,7 @@ Findings examine_node(const state::Snapshot& snapshot, const Subject& subject, c
 
   // What a silent node has last reported still counts: its fault has not ended.
   examine_agent_version(node, out);
-  examine_hardware(node, out);
+  examine_hardware(snapshot, node, out);
   examine_disks(snapshot, node, out);
   examine_parts(snapshot, node, out);
   examine_crash(snapshot, subject.id, now, out);

@@ -150,6 +150,24 @@ TEST_F(Conditions, ANodeReportsItsDiskAndDevicesAndIsMissed) {
     EXPECT_TRUE(account().contains(part)) << account();
 }
 
+TEST_F(Conditions, AGpuWithoutItsDriverNeedsNoCooling) {
+  schema::NodeRegisterRequest request;
+  schema::Node& sent = *request.mutable_node() = cluster.snapshot().node(*NodeId::parse(node))->decode();
+  schema::NodeDeviceResource& gpus = *sent.mutable_node_resources()->add_devices();
+  gpus.set_vendor("nvidia");
+  gpus.add_instances()->set_id("one");
+  const auto advice_with = [&](const char* attribute) {
+    (*gpus.mutable_attributes())[attribute];
+    cluster.call<Method::kNodeRegister>(request);
+    const Findings found = examine_node(cluster.snapshot(), Subject::node(node), {}, cluster.loop.wall());
+    return found.found.at(found.id_of(kDeviceUnhealthy, "one")).condition.next_step();
+  };
+
+  EXPECT_TRUE(advice_with("pci_vendor_id").starts_with("Install its driver"));
+  EXPECT_TRUE(advice_with("kernel_driver").starts_with("Install its driver"));
+  EXPECT_TRUE(advice_with("driver_version").starts_with("Check its cooling"));
+}
+
 TEST_F(Conditions, TheAdviceForADownNodeRemovesNothingElse) {
   cluster.run_for(10min);
   const auto advice = [&](const std::optional<NodeMember>& owner) {

@@ -156,6 +156,12 @@ Advice machine_logs(std::string_view node_id) {
       .page("the machine's logs", std::format("clients/{}/machine", node_id));
 }
 
+Advice machine_extensions(std::string_view node_id) {
+  return CommandLine("machine extension list")
+      .option("-node", short_form(node_id))
+      .page("the machine's logs", std::format("clients/{}/machine", node_id));
+}
+
 Advice machine_disks(std::string_view node_id) {
   return CommandLine("machine disks")
       .option("-node", short_form(node_id))

@@ -49,6 +49,7 @@ Advice job_devices(Named job);
 Advice list_nodes();
 Advice node_details(std::string_view node_id);
 Advice machine_logs(std::string_view node_id);
+Advice machine_extensions(std::string_view node_id);
 Advice machine_disks(std::string_view node_id);
 Advice list_volumes(std::string_view space);
 Advice list_content(std::string_view space);

@@ -65,6 +65,7 @@ ln -s $root/usr/bin/steppe /tmp/nomad
 for file in usr/bin/steppe usr/lib/systemd/system/steppe.service etc/steppe.d/steppe.hcl; do [ -e $root/$file ] && note "file $file: there" || note "file $file: MISSING"; done
 # The build root's dpkg leaves documents out: asked of the package itself.
 dpkg-deb -c $deb | grep -q ' ./usr/share/doc/steppe/copyright$' && note "licence is in it" || note "licence is NOT in it"
+dpkg-deb -c $deb | grep -q '/doc/steppe/init/machine/example.hcl$' && note "linked example is in it" || note "linked example is NOT in it"
 [ "$(find $root/usr $root/etc ! -uid 0 | wc -l)" = 0 ] && note "all of root" || note "NOT all of root"
 [ "$(find $root/usr $root/etc ! -type l -perm /022 | wc -l)" = 0 ] && note "nobody else may write" || note "somebody else MAY write"
 ldd $root/usr/bin/steppe 2>/dev/null | grep -q '=>' && note "program is NOT static" || note "program is static"
