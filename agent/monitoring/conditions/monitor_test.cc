@@ -150,11 +150,12 @@ TEST_F(Conditions, ANodeReportsItsDiskAndDevicesAndIsMissed) {
     EXPECT_TRUE(account().contains(part)) << account();
 }
 
-TEST_F(Conditions, AGpuWithoutItsDriverNeedsNoCooling) {
+TEST_F(Conditions, AnUnhealthyGpuHasItsAdviceAndIsNamedToTheJobThatWaits) {
   schema::NodeRegisterRequest request;
   schema::Node& sent = *request.mutable_node() = cluster.snapshot().node(*NodeId::parse(node))->decode();
   schema::NodeDeviceResource& gpus = *sent.mutable_node_resources()->add_devices();
   gpus.set_vendor("nvidia");
+  gpus.set_type("gpu");
   gpus.add_instances()->set_id("one");
   const auto advice_with = [&](const char* attribute) {
     (*gpus.mutable_attributes())[attribute];
@@ -166,6 +167,12 @@ TEST_F(Conditions, AGpuWithoutItsDriverNeedsNoCooling) {
   EXPECT_TRUE(advice_with("pci_vendor_id").starts_with("Install its driver"));
   EXPECT_TRUE(advice_with("kernel_driver").starts_with("Install its driver"));
   EXPECT_TRUE(advice_with("driver_version").starts_with("Check its cooling"));
+
+  schema::Job job = server::test_job("miner");
+  job.mutable_task_groups(0)->mutable_tasks(0)->mutable_resources()->add_devices()->set_name("nvidia/gpu");
+  submit(job);
+  pass(5s);
+  EXPECT_TRUE(account().contains("in use or unhealthy); on node ")) << account();
 }
 
 TEST_F(Conditions, TheAdviceForADownNodeRemovesNothingElse) {

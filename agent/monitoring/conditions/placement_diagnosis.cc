@@ -218,6 +218,28 @@ std::optional<Diagnosis> misspelt_volume(const Unplaced& what) {
   return std::nullopt;
 }
 
+// Stopping another job would not free such a device.
+std::optional<Diagnosis> unhealthy_device(const Unplaced& what, const scheduler::PlacementCause& cause) {
+  if (!cause.key.starts_with("devices: ")) return std::nullopt;
+
+  std::optional<Diagnosis> found;
+  size_t searched = 0;
+  each_candidate(what, [&](uint32_t ordinal) {
+    const auto view = what.snapshot.node(what.snapshot.node_columns().id(ordinal));
+    const schema::Node node = view ? view->decode() : schema::Node();
+    for (const schema::NodeDeviceResource& model : node.node_resources().devices()) {
+      const auto device = std::ranges::find(model.instances(), false, &schema::NodeDevice::healthy);
+      if (device == model.instances().end() || !cause.key.contains(model.type())) continue;
+
+      found = {std::format("there is no room on {} ({}); on node {}, {} is unhealthy: {}", counted(cause.nodes, "node"),
+                           cause.key, node.name(), device->id(), device->health_description()),
+               "repair that device, which " + steps::node_details(node.id()) + " shows, or ask for fewer"};
+    }
+    return !found && ++searched < kMostClosedNodes;
+  });
+  return found;
+}
+
 Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const scheduler::PlacementCause& cause) {
   using enum scheduler::PlacementCause::Kind;
   const std::string nodes = counted(cause.nodes, "node");
@@ -252,6 +274,7 @@ Diagnosis explain(const Unplaced& what, const scheduler::GroupAsk& ask, const sc
       if (amount_asked(what.group, cause.key) > 0) return shortage(what, cause.key);
       [[fallthrough]];
     case kNoRoom:
+      if (auto unhealthy = unhealthy_device(what, cause)) return *std::move(unhealthy);
       return {std::format("there is no room on {} ({})", nodes, cause.key),
               "ask for less, stop another job, or add a node"};
     case kOldAgent:
