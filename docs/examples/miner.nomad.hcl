@@ -1,4 +1,4 @@
-# XMRig on every rig, with all its healthy NVIDIA cards. The check publishes the hash rate, and restarts a miner whose rate
+# XMRig on every rig, with all its healthy NVIDIA GPUs. The check publishes the hash rate, and restarts a miner whose rate
 # stays too low.
 variable "image" {
   type = string # one with xmrig and its CUDA plugin, sh, wget, tr and sed
@@ -17,6 +17,7 @@ job "miner" {
   type = "system"
 
   group "miner" {
+    shutdown_delay = "1s"
     restart {
       attempts = 5
       interval = "30m"

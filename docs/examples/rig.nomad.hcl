@@ -1,4 +1,4 @@
-# Runs a miner on all healthy cards of each rig, with that rig's own wallet. The image reads WALLET, POOL and WORKER.
+# Runs a miner on all healthy GPUs of each rig, with that rig's own wallet. The image reads WALLET, POOL and WORKER.
 # If it writes its hash rate to /secrets/metrics.prom, the web UI shows that.
 variable "image" {
   default = "registry.example.org/miner:1"
@@ -6,7 +6,7 @@ variable "image" {
 
 job "rig" {
   type      = "system"
-  node_pool = "rigs"
+  node_pool = "all"
 
   update {
     max_parallel     = 5

@@ -15,7 +15,7 @@ ARGS="args = $(jq -cn --arg text "$miner" '["-c", $text]')" awk '
   /"--cuda"/ { print ENVIRON["ARGS"]; next }
   { sub(/"30s"/, "\"1s\""); sub(/"3m"/, "\"1s\""); sub(/"15s"/, "\"1s\""); sub(/limit = 4/, "limit = 2"); print }
 ' /src/docs/examples/miner.nomad.hcl >"$work/miner.hcl"
-expect "the job is accepted" steppe job run -detach -var image=busybox:1 -var pool=pool:3333 -var wallet=none "$work/miner.hcl"
+lacks "the job is accepted without a warning" Warning steppe job run -detach -var image=busybox:1 -var pool=pool:3333 -var wallet=none "$work/miner.hcl"
 checks() { steppe alloc checks "$(alloc_of miner)"; }
 until_text "its check reads the hash rate" '812 hashes a second' checks
 until_text "and publishes it" '^task_hashes_per_second\{job="miner".* 812$' steppe operator metrics -format prometheus

@@ -33,7 +33,6 @@ job_file app docker "$(container 'echo $WALLET $RATE $WORD $(cat /local/once) $(
 sed -i '1a node_pool = "field"' app.hcl
 must steppe job run -detach -grant app.hcl
 must steppe job run -detach /src/docs/examples/sensor.nomad.hcl
-must api node/pools -f -d '{"Name": "rigs"}'
 expect "the rig's example is valid" steppe job validate /src/docs/examples/rig.nomad.hcl
 await runs_on app c1
 task=/var/lib/steppe/alloc/$(alloc_of app)/t

@@ -100,7 +100,6 @@ example edge 'job hold' '' pump-4 c1
 block edge 'steppe.https=' | sed '/^ *provider = /r /dev/stdin' sensor.nomad.hcl >named-sensor.hcl
 must grep -q steppe.https named-sensor.hcl
 expect "the sensor takes the tag with its device's name" steppe job validate named-sensor.hcl
-must steppe node pool apply - <<<'node_pool "rigs" {}'
 example rigs 'rig.nomad.hcl' Evaluation YOUR-MINER busybox
 example edge 'address add' 'learn this address' cluster.example.net "${address[s1]}"
 example edge 'port-forward' 200 'pump-4 sensor 8080:http' \
