@@ -91,8 +91,8 @@ io::Task<int> image_publish(Context& context, const Flags& flags) {
           printable(std::format("Image {} for {}, signed by {}, is on {} of {} servers: {}", image.version(),
                                 image.arch(), image.signer(), reply->copies(), reply->servers(), image.digest())));
       say_extensions(context, image);
-      context.ui().line(printable(
-          std::format("To roll it out: {0} rollout plan {1}, then {0} rollout start {1}", context.program(), image.version())));
+      context.ui().line(printable(std::format("To roll it out: {0} rollout plan {1}, then {0} rollout start {1}",
+                                              context.program(), image.version())));
       co_return 0;
     }
     if (reply.ok() && now - began > kPatienceWithCopies) {

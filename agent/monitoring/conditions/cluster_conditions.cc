@@ -72,7 +72,8 @@ Advice advise_on_device(const state::Snapshot& snapshot, const std::string& node
   schema::MachineReport machine;
   if (!tables::kMachines.read(snapshot, node_id, machine))
     return "install its driver on that host, or see the kernel's log for why the driver has not loaded";
-  return "see " + steps::machine_extensions(node_id) + " for whether the machine has its driver, and why that has not loaded";
+  return "see " + steps::machine_extensions(node_id) +
+         " for whether the machine has its driver, and why that has not loaded";
 }
 
 void examine_hardware(const state::Snapshot& snapshot, const schema::Node& node, Findings& out) {

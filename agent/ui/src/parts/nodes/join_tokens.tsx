@@ -50,7 +50,15 @@ const fieldsFor = (servers?: number): Field[] => [
     words: ["never"],
     hint: "Such as 8h or 30d; by default 1h for a server and 24h for others. For diskless machines, type “never”.",
   },
-  { name: "machines", label: "Machines", type: "number", value: 1, required: true, when: expires, hint: "Each may join twice: from its stick, and then from its disk." },
+  {
+    name: "machines",
+    label: "Machines",
+    type: "number",
+    value: 1,
+    required: true,
+    when: expires,
+    hint: "Each may join twice: from its stick, and then from its disk.",
+  },
   { name: "description", label: "Description" },
 ];
 
