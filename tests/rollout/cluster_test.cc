@@ -183,6 +183,8 @@ TEST(Rollout, ReplacesAllMachinesUnderAServiceAsItsPlanSaid) {
   };
   ASSERT_TRUE(rack.start().ok());
   EXPECT_EQ(rack.start().error().http_status(), 409);
+  EXPECT_THAT(rack.call<Method::kRolloutPlan>(request).value().warnings(),
+              testing::Contains(HasSubstr("of 2.0 is still running")));
   EXPECT_EQ(states_of(rack.run_to_rest()), "complete: done done done done done");
   EXPECT_EQ(versions_of(rack), "2.0 2.0 2.0 2.0 2.0");
   EXPECT_EQ(rack.running("web"), 6U);

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <format>
+#include <utility>
 
 #include "agent/cli/core/command.h"
 #include "agent/cli/core/local_file.h"
@@ -37,13 +38,18 @@ io::Task<Result<schema::ImagePublishReply>> ask_to_publish(Context& context, con
   co_return reply;
 }
 
+io::Task<Result<>> send_image_file(Context& context, const LocalFile& file, std::string name) {
+  context.ui().warn(printable(std::format("Sending {} ({})", name, size_text(file.size))));
+  co_return co_await upload_file(context, "/v1/image/upload/", file);
+}
+
 // A file is sent only to a leader that says it has not got it: one that took over midway has not.
 io::Task<Result<schema::ImagePublishReply>> publish_once(Context& context, const LocalFile& file,
                                                          const std::vector<LocalFile>& extensions) {
   Result<schema::ImagePublishReply> reply = co_await ask_to_publish(context, file);
   const bool lost = reply.ok() && reply->copies() == 0;
   if (lost || (!reply.ok() && reply.error().code() == Code::kNotHere)) {
-    STEPPE_CO_TRY_VOID(co_await upload_file(context, "/v1/image/upload/", file));
+    STEPPE_CO_TRY_VOID(co_await send_image_file(context, file, "the image"));
     reply = co_await ask_to_publish(context, file);
   }
   bool sent = false;
@@ -51,7 +57,7 @@ io::Task<Result<schema::ImagePublishReply>> publish_once(Context& context, const
     const schema::ImageExtension& named = reply->image().extensions(i);
     const auto local = std::ranges::find(extensions, named.digest(), &LocalFile::digest);
     if (local == extensions.end() || (named.size() > 0 && !lost)) continue;
-    STEPPE_CO_TRY_VOID(co_await upload_file(context, "/v1/image/upload/", *local));
+    STEPPE_CO_TRY_VOID(co_await send_image_file(context, *local, "the extension " + named.name()));
     sent = true;
   }
   if (sent) reply = co_await ask_to_publish(context, file);
@@ -81,6 +87,7 @@ io::Task<int> image_publish(Context& context, const Flags& flags) {
   if (!reached.ok()) co_return fail(context, "publishing the image", reached.error());
   const MonoTime began = context.loop().now();
   std::optional<MonoTime> failing_since;
+  bool has_told_of_copies = false;
   while (true) {
     const Result<schema::ImagePublishReply> reply = co_await publish_once(context, *file, *extensions);
     const MonoTime now = context.loop().now();
@@ -100,6 +107,8 @@ io::Task<int> image_publish(Context& context, const Flags& flags) {
           std::format("only {} of {} servers have its file; they go on copying it", reply->copies(), reply->servers());
       co_return fail(context, "publishing the image", Error(Code::kTimeout, few));
     }
+    if (reply.ok() && !std::exchange(has_told_of_copies, true))
+      context.ui().warn("Waiting until most servers have copied the files");
     if (reply.ok()) failing_since.reset();
     else if (!failing_since) failing_since = now;
     if (!reply.ok() && (!may_pass(reply.error()) || now - *failing_since > kPatienceWithLeader)) {

@@ -177,6 +177,13 @@ Advice advise_on_lost_server(const state::Snapshot& snapshot, const std::vector<
   if (silent == members.end()) return advice;
 
   const server::StoredMember member = server::find_member(snapshot, silent->server.member_id);
+  const auto has_lease = [&](const std::string& node_id) {
+    return snapshot.item(tables::kLeases, node_id).has_value();
+  };
+  if (std::ranges::any_of(member.row.node_ids(), has_lease))
+    advice = "wait, since a rollout is updating " + as_prose(silent->server.name) + "; " + steps::rollout_status() +
+             " shows how far it is";
+
   const Advice removal = member.present() ? steps::remove_server({member.row.id(), member.row.name()})
                                           : steps::remove_peer(silent->server.id);
   return advice + ". If " + as_prose(silent->server.name) + " is gone for good, " + removal +

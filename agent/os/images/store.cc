@@ -152,7 +152,7 @@ Outcome<> Store::finish_draft(const std::string& digest) {
 
 Outcome<std::string> Store::find(const std::string& digest) {
   if (!is_digest(digest)) return bad_request("an image is named by its SHA-256: 64 hexadecimal digits in lower case");
-  const std::lock_guard lock(mutex_);
+  // A file gets its name when it is whole, so this need not wait for a write.
   const Result<Beneath> directory = Beneath::at(directory_);
   if (!directory.ok() || !directory->stat(digest).ok())
     return Failure(404, Code::kNotFound, std::format("no image {} was uploaded to this machine", digest));

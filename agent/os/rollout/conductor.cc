@@ -382,9 +382,11 @@ io::Task<Outcome<std::string>> Conductor::start(Selection selection, io::Deadlin
   }
 
   if (load()) {
-    co_return endpoint::Failure(409, Code::kExists,
-                                std::format("rollout {} is {}: one goes at a time; `steppe rollout abort` ends it",
-                                            rules_->rollout().id().substr(0, 8), rules_->rollout().status()));
+    co_return endpoint::Failure(
+        409, Code::kExists,
+        std::format("rollout {} of {} is {}, and one goes at a time. `steppe rollout status` shows it, and "
+                    "`steppe rollout abort` ends it early",
+                    rules_->rollout().id().substr(0, 8), rules_->rollout().version(), rules_->rollout().status()));
   }
   schema::Rollout& rollout = selection.rollout;
   rollout.set_id(Uuid::random(core_.rng).text());

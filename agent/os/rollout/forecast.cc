@@ -9,6 +9,7 @@
 #include "agent/ingress/ingress_job.h"
 #include "agent/os/rollout/pace.h"
 #include "agent/os/rollout/rehearsal.h"
+#include "agent/os/rollout/rows.h"
 #include "agent/state/tables/tables.h"
 #include "agent/volumes/sets/handover.h"
 #include "init/base/text.h"
@@ -195,6 +196,10 @@ io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, s
   std::vector<NodeId> leaving;  // the next ones last
   for (auto batch = batches.rbegin(); batch != batches.rend(); ++batch)
     leaving.insert(leaving.end(), batch->begin(), batch->end());
+  if (const std::optional<schema::Rollout> open = open_rollout(snapshot)) {
+    reply.add_warnings(std::format("rollout {} of {} is still {}, and one goes at a time", open->id().substr(0, 8),
+                                   open->version(), open->status()));
+  }
   warn_of_sites(snapshot, leaving, reply);
   warn_of_jobs(snapshot, leaving, reply);
   if (!reply.rollout().spec().window().empty())

@@ -220,6 +220,12 @@ io::Task<Outcome<>> ImageEndpoint::read_delta(schema::ImageReadRequest request, 
 io::Task<Outcome<>> ImageEndpoint::read_here(const schema::ImageReadRequest& request, schema::ImageReadReply& reply) {
   if (!request.bases().empty()) co_return co_await read_delta(request, reply);
 
+  // A publisher asks this of each file and server. On a busy machine, bulk work would keep it waiting for minutes.
+  if (request.most() == 0) {
+    STEPPE_CO_TRY_VOID(co_await io::run_blocking(core_.loop, [&] { return store_.find(request.digest()); }));
+    co_return Outcome<>();
+  }
+
   auto work = [&] { return store_.read(request.digest(), request.offset(), std::min(request.most(), kLargestPiece)); };
   STEPPE_CO_TRY(*reply.mutable_data(), co_await bulk::run(core_.loop, work));
   co_return Outcome<>();

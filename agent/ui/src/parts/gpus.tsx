@@ -27,7 +27,7 @@ export const gpusOf = (node: Node) =>
         .map(({ ID, Locality, HealthDescription }) => ({
           id: ID,
           address: Locality?.PciBusID ?? ID,
-          model: `${group.Vendor} ${group.Name}`,
+          model: group.Name.toLowerCase().startsWith(group.Vendor) ? group.Name : `${group.Vendor} ${group.Name}`,
           health: HealthDescription || "healthy",
         })),
     );
