@@ -603,6 +603,9 @@ extension "display" {
     "rockchipdrm", "phy_rockchip_inno_hdmi", "phy_rockchip_samsung_hdptx",
     "sun4i_drm", "sun4i_tcon", "sun8i_drm_hdmi", "sun8i_mixer", "sun8i_tcon_top", "meson_drm", "meson_dw_hdmi",
   ]
+  package "firmware-misc-nonfree" {
+    files = ["/usr/lib/firmware/rockchip/*"]
+  }
 }
 
 extension "zram" {
