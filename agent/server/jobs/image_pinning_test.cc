@@ -23,14 +23,18 @@ class Pinning : public testing::Test, public endpoint::Caller {
   Pinning() {
     cluster.make_keys();
     cluster.server->reach_nodes_by(*this);
-    const NodeId id = NodeId::parse(cluster.add_node()).value();
+    add_docker_node("n");
+    set_pinning(true);
+    tag_is("one");
+  }
+
+  void add_docker_node(const std::string& name) {
+    const NodeId id = NodeId::parse(cluster.add_node(name)).value();
     schema::NodeRegisterRequest request;
     *request.mutable_node() = cluster.snapshot().node(id)->decode();
     (*request.mutable_node()->mutable_attributes())["driver.docker"] = "1";
     (*request.mutable_node()->mutable_drivers())["docker"] = request.node().drivers().at("mock");
     cluster.call<Method::kNodeRegister>(request);
-    set_pinning(true);
-    tag_is("one");
   }
 
   io::Task<endpoint::Outcome<std::unique_ptr<endpoint::Message>>> call(Method, const endpoint::Message& request,
@@ -107,6 +111,22 @@ TEST_F(Pinning, OnlyAMovedTagMakesAVersionAndARevertAsksNobody) {
   revert(0);
   EXPECT_EQ(pin().digest(), digest_of("one"));
   EXPECT_TRUE(asked.empty());
+}
+
+TEST_F(Pinning, ANodeThatTakesNoJobsIsAskedLast) {
+  add_docker_node("other");
+  std::vector<std::string> ids;
+  cluster.snapshot().each_node({}, state::Order::kForward, [&](const state::NodeView& node) {
+    ids.push_back(node.id().text());
+    return true;
+  });
+  schema::NodeUpdateEligibilityRequest request;
+  request.set_node_id(ids.front());
+  request.set_eligibility("ineligible");
+  cluster.call<Method::kNodeUpdateEligibility>(request);
+
+  run(job_with("app:1"));
+  EXPECT_EQ(asked.at(0).node_id(), ids.back());
 }
 
 TEST_F(Pinning, ATagThatIsFollowedAndNotFoundMakesNoVersion) {

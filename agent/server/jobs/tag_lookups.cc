@@ -67,10 +67,10 @@ std::optional<state::NodeView> LookupNodes::admitted(size_t position) {
       if (position < admitted_.size()) unread_ = node.id();
       else if (node.status() == state::NodeStatus::kReady &&
                scheduler::job_admits(job_, node.datacenter(), node.pool()))
-        (state::is_edge(node) ? admitted_edge_ : admitted_).push_back(node);
+        (state::is_edge(node) || !node.placeable() ? admitted_last_ : admitted_).push_back(node);
       return !unread_;
     });
-    if (!unread_) admitted_.insert(admitted_.end(), admitted_edge_.begin(), admitted_edge_.end());
+    if (!unread_) admitted_.insert(admitted_.end(), admitted_last_.begin(), admitted_last_.end());
   }
   return position < admitted_.size() ? std::optional(admitted_[position]) : std::nullopt;
 }

@@ -25,14 +25,15 @@ class LookupNodes {
                                                             Need need);
 
  private:
-  // Returns the ready nodes of the job's datacenters and pool, edge nodes last. It reads only as far as it is asked.
+  // Returns the ready nodes of the job's datacenters and pool. It reads only as far as it is asked. Edge nodes come last,
+  // and so do nodes that take no jobs, such as one that still waits for the profile with its mirror.
   std::optional<state::NodeView> admitted(size_t position);
   bool fits(const state::NodeView& node, const schema::TaskGroup& group, const schema::Task& task);
 
   const state::Snapshot& snapshot_;
   const schema::Job& job_;
   std::map<std::string, std::vector<state::AllocView>, std::less<>> allocs_;  // by group
-  std::vector<state::NodeView> admitted_, admitted_edge_;
+  std::vector<state::NodeView> admitted_, admitted_last_;
   std::optional<NodeId> unread_ = NodeId();  // the first such node
   model::ConstraintChecker checker_;
   size_t decoded_nodes_ = 0;
