@@ -32,6 +32,7 @@ job "sensor" {
       driver = "docker"
       config {
         image   = "busybox"
+        init    = true
         ports   = ["http"]
         command = "sh"
         args    = ["/local/read.sh"]

@@ -303,12 +303,12 @@ class ServicesHook final : public AllocHook, private AllocChecks {
     std::map<std::string, std::shared_ptr<RunningCheck>> before = std::exchange(checks_, {});
     const MonoTime now = context_.loop.now();
     size_t begun = 0;
-    const auto keep_running = [&](std::shared_ptr<const CheckSpec>& spec, const std::string& service,
+    const auto keep_running = [&](const std::shared_ptr<const CheckSpec>& spec, const std::string& service,
                                   const std::string& task) {
       if (auto known = before.extract(spec->id)) checks_.insert(std::move(known));
       std::shared_ptr<RunningCheck>& check = checks_[spec->id];
       if (check) {
-        spec = check->spec;  // equal, as the id is its digest
+        check->spec = spec;  // The id does not tell whether its port has become private.
         return;
       }
 
@@ -318,10 +318,10 @@ class ServicesHook final : public AllocHook, private AllocChecks {
       schedule_run(check);
     };
 
-    for (auto& [task, offer] : offers_) {
+    for (const auto& [task, offer] : offers_) {
       if (offer.own_check) keep_running(offer.own_check, "", task);
-      for (ServiceSpec& service : offer.services) {
-        for (std::shared_ptr<const CheckSpec>& spec : service.checks) keep_running(spec, service.instance.name(), task);
+      for (const ServiceSpec& service : offer.services) {
+        for (const auto& spec : service.checks) keep_running(spec, service.instance.name(), task);
       }
     }
 
@@ -349,7 +349,8 @@ class ServicesHook final : public AllocHook, private AllocChecks {
   }
 
   io::Task<ProbeResult> probe(const RunningCheck& check, std::stop_token stop) {
-    const CheckSpec& spec = *check.spec;
+    const std::shared_ptr<const CheckSpec> held = check.spec;  // An update may replace it meanwhile.
+    const CheckSpec& spec = *held;
     const Duration limit = spec.check.timeout() > 0 ? Duration(spec.check.timeout()) : kUsualTimeout;
     const io::Deadline deadline = io::Deadline::in(context_.loop, limit, std::move(stop));
     if (spec.check.type() != "script") co_return co_await registry_.probe(spec, deadline);

@@ -65,6 +65,11 @@ plain_job() {
       port = \"http\"
       tags = [\"traefik.http.routers.a.rule=Host(\`plain.test\`)\", \"traefik.http.routers.a.middlewares=login\",
               \"traefik.enable=true\", \"traefik.http.middlewares.login.basicauth.users=ann:$hash\"]
+      check {
+        type     = \"tcp\"
+        interval = \"1s\"
+        timeout  = \"1s\"
+      }
     }")"
 }
 refused "a wrong label is refused" '"htp" is no port' steppe job run - <<<"$(plain_job plain htp)"
@@ -111,7 +116,8 @@ plain=$(query "allocation/$(live_in plain g ID)" '.AllocatedResources.Shared.Por
 expect_text "whose port is open to Traefik" '^plain$' $fetch 10.96.0.11 "$plain"
 must steppe job run -detach - <<<"$(plain_job plain)"
 until_text "until it has a login" '^closed$' $fetch 10.96.0.11 "$plain"
-expect_text "which the ingress still serves" '^plain$' ask plain.test
+sleep 3 # The check runs again.
+expect_text "which its check still reaches, and the ingress serves" '^plain$' ask plain.test
 for job in plain far; do lacks "health has nothing against $job" login-bypassed conditions_of $job; done
 # The agent would restore its tables.
 kill -STOP "$(agent_on c1)"
