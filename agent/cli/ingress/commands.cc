@@ -108,10 +108,10 @@ io::Task<Result<std::string>> ingress_file(Context& context, const Flags& flags)
     }
   }
 
-  // With one node, a job that asks for a copy would be a lasting warning.
+  // With one node in its pool, a job that asks for a copy would be a lasting warning.
   schema::NodeListReply nodes;
   STEPPE_CO_TRY_VOID(co_await context.get_into("/v1/nodes", {}, &nodes, "Nodes"));
-  if (nodes.nodes_size() > 1) settings.standby = "1m";
+  if (std::ranges::count(nodes.nodes(), "default", &schema::NodeListStub::node_pool) > 1) settings.standby = "1m";
 
   STEPPE_CO_TRY_VOID(apply_flags(flags, settings));
   if (flags.given("node") && !settings.node.empty() &&

@@ -502,6 +502,8 @@ class JobExamination {
   // Without a check, a forgotten `ports` or `to` has no other symptom.
   void examine_ports() {
     if (first_cause_ || job_.status() != state::JobStatus::kRunning) return;
+    // The ingress listens for HTTPS only while it has a route.
+    if (job_.ns() == ingress::kNamespace && job_.id() == ingress::kJob) return;
 
     for (const auto& [part, diagnosis] : silent_ports_) out_.add(kPortSilent, part, diagnosis);
     for (const schema::TaskGroup& group : spec_.task_groups()) {

@@ -126,7 +126,7 @@ Advice how_to_get_accepted(const schema::IngressRoute& route) {
     return "choose another name, or remove it from that namespace's jobs";
   if (route.device().empty())
     return "change the service's tags; if it needs no login, replace them by steppe.https=NAME";
-  return std::format("give the device a name of its own, and a {} with a bcrypt hash, as htpasswd prints it",
+  return std::format("give the device a name of its own, and the item {} with a bcrypt hash, as htpasswd prints it",
                      ingress::kLoginItem);
 }
 
