@@ -39,6 +39,7 @@ Result<> apply_grant(config::AgentConfig& config) {
 
   const schema::EnrollGrant& grant = own->grant();
   override_setting("name", grant.name(), config.name);
+  if (config.client.node_pool == "default" && !grant.node_pool().empty()) config.client.node_pool.clear();  // not set
   override_setting("client.node_pool", grant.node_pool(), config.client.node_pool);
   if (grant.edge()) config.client.edge = true;
   if (grant.role_assigned()) {

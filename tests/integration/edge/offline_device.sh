@@ -34,6 +34,7 @@ sed -i '1a node_pool = "field"' app.hcl
 must steppe job run -detach -grant app.hcl
 must steppe job run -detach /src/docs/examples/sensor.nomad.hcl
 expect "the rig's example is valid" steppe job validate /src/docs/examples/rig.nomad.hcl
+no_match "a token's pool contradicts no setting of the device" "cluster's record" "$work/c1/agent.log"
 await runs_on app c1
 task=/var/lib/steppe/alloc/$(alloc_of app)/t
 until_text "a task reads its node's variable" '^w1 1 sesame once ey$' on c1 cat "$task/secrets/seen"
