@@ -31,13 +31,10 @@ void explain_refusal(const schema::TaskGroup& group, const schema::AllocatedPort
   } else if (port.to() > 0 && port.to() != port.value()) {
     out.cause += std::format("; port \"{}\" has `to = {}`, and nothing answers there", port.label(), port.to());
     out.next_step =
-        "wait if the program is still starting. Otherwise set `to` to the port that it listens on, and let it listen "
-        "on "
-        "0.0.0.0; in a Compose file, that is the port in the service's label";
+        "set `to` to the port that the program listens on, and let it listen on 0.0.0.0; in a Compose file, that "
+        "is the port in the service's label";
   } else {
-    out.next_step =
-        std::format("wait if the program is still starting. Otherwise let it listen on the port in $NOMAD_PORT_{}",
-                    as_prose(port.label()));
+    out.next_step = std::format("let the program listen on the port in $NOMAD_PORT_{}", as_prose(port.label()));
   }
 }
 
@@ -65,11 +62,11 @@ std::map<std::string, Diagnosis> silent_ports(const schema::Allocation& alloc, c
     if (cause.kind == schema::TaskCause::Kind::kPortListens) ports.erase(cause.subject);
     if (cause.kind != schema::TaskCause::Kind::kPortSilent) continue;
 
-    const std::string step = cause.reason.empty() ? "wait if the program is still starting. Otherwise let it listen on "
-                                                    "0.0.0.0, and set the port's `to` to the "
-                                                    "number that it listens on"
-                                                  : std::format("set `to = {}` in the block `port \"{}\"`",
-                                                                as_prose(cause.reason), as_prose(cause.subject));
+    std::string step =
+        "wait if the program is still starting. Otherwise let it listen on 0.0.0.0, and set the port's `to` to the "
+        "number that it listens on";
+    if (!cause.reason.empty())
+      step = std::format("set `to = {}` in the block `port \"{}\"`", as_prose(cause.reason), as_prose(cause.subject));
     ports[cause.subject] = {event_text(event), step, alloc.id()};
   }
   return ports;

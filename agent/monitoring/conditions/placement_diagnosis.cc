@@ -233,7 +233,8 @@ std::optional<Diagnosis> unhealthy_device(const Unplaced& what, const scheduler:
 
       found = {std::format("there is no room on {} ({}); on node {}, {} is unhealthy: {}", counted(cause.nodes, "node"),
                            cause.key, node.name(), device->id(), device->health_description()),
-               "repair that device, which " + steps::node_details(node.id()) + " shows, or ask for fewer"};
+               "repair that device, which " + steps::node_details(node.id()) +
+                   " shows, or keep the job off that node by a constraint"};
     }
     return !found && ++searched < kMostClosedNodes;
   });

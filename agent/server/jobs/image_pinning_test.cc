@@ -152,7 +152,7 @@ TEST_F(Pinning, ATagThatIsFollowedAndNotFoundMakesNoVersion) {
 
   schema::Job forged = job_with("app:2");
   *task_of(forged).mutable_image_pin() = pin();
-  EXPECT_THAT(run(forged).warnings(), HasSubstr("is not pinned: no route"));
+  EXPECT_THAT(run(forged).warnings(), HasSubstr("is not pinned: no route (asked by node "));
   EXPECT_EQ(pin().digest(), "");
 }
 

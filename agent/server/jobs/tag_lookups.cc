@@ -37,6 +37,8 @@ io::Task<void> ask_about_tag(TagLookups& lookups, TagQuestion& question) {
     if (reply.ok()) {
       question.answer = **reply;
       question.is_answered = true;
+      if (!question.answer.failure().empty())
+        *question.answer.mutable_failure() += std::format(" (asked by node {:.8})", node_id);
       co_return;
     }
     question.answer.set_failure(std::format("node {:.8} does not answer: {}", node_id, reply.error().message()));
