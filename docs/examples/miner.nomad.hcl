@@ -17,7 +17,6 @@ job "miner" {
   type = "system"
 
   group "miner" {
-    shutdown_delay = "1s"
     restart {
       attempts = 5
       interval = "30m"
@@ -26,7 +25,8 @@ job "miner" {
     }
 
     task "xmrig" {
-      driver = "docker"
+      driver         = "docker"
+      shutdown_delay = "1s"
       config {
         image   = var.image
         command = "xmrig"
