@@ -3,6 +3,7 @@
 #include "agent/monitoring/conditions/test_watched_cluster.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/backups.pb.h"
+#include "agent/schema/enrollment.pb.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/schema/rows_read.h"
 #include "agent/server/core/item_batch.h"
@@ -200,27 +201,6 @@ TEST_F(Conditions, TheQuorumIsAtRiskWhenNoOtherServerMayFail) {
   EXPECT_TRUE(account().contains("quorum-at-risk: Servers s1, s2 are unreachable, and the cluster stops")) << account();
 }
 
-TEST_F(Conditions, AServerThatARolloutRebootsIsWaitedFor) {
-  members.assign(3, {.voter = true, .stable_for = 1h});
-  members[0].server.member_id = "first";
-  members[0].unreachable_for = 1s;
-  const auto advice = [&] {
-    const Findings found = examine_cluster(cluster.snapshot(), members, {}, cluster.loop.wall());
-    return found.found.at(found.id_of(kQuorumAtRisk, "")).condition.next_step();
-  };
-
-  schema::ClusterMember member;
-  member.add_node_ids(node);
-  cluster.run(
-      commit_rows(cluster.server->core(), server::ItemBatch().put(tables::kMembers, "first", member).command()));
-  EXPECT_TRUE(advice().starts_with("Start or replace")) << advice();
-
-  schema::Lease lease;
-  lease.set_id("lease");
-  cluster.run(commit_rows(cluster.server->core(), server::ItemBatch().put(tables::kLeases, node, lease).command()));
-  EXPECT_TRUE(advice().starts_with("Wait, since a rollout")) << advice();
-}
-
 TEST_F(Conditions, ExpiringCertificatesAreOneCondition) {
   const Findings found =
       examine_cluster(cluster.snapshot(), {}, {{.agent = "b", .expires = {9}}, {.agent = "a", .expires = {5}}}, {1});
@@ -247,6 +227,27 @@ TEST_F(Conditions, ACrashIsShownForADay) {
   EXPECT_TRUE(account().contains("after a kernel panic: Fatal exception")) << account();
   pass(2min);
   EXPECT_EQ(account(), "");
+}
+
+TEST_F(Conditions, AServerThatARolloutRebootsIsWaitedFor) {
+  members.assign(3, {.voter = true, .stable_for = 1h});
+  members[0].server.member_id = "first";
+  members[0].unreachable_for = 1s;
+  const auto advice = [&] {
+    const Findings found = examine_cluster(cluster.snapshot(), members, {}, cluster.loop.wall());
+    return found.found.at(found.id_of(kQuorumAtRisk, "")).condition.next_step();
+  };
+
+  schema::ClusterMember member;
+  member.add_node_ids(node);
+  cluster.run(
+      commit_rows(cluster.server->core(), server::ItemBatch().put(tables::kMembers, "first", member).command()));
+  EXPECT_TRUE(advice().starts_with("Start or replace")) << advice();
+
+  schema::Lease lease;
+  lease.set_id("lease");
+  cluster.run(commit_rows(cluster.server->core(), server::ItemBatch().put(tables::kLeases, node, lease).command()));
+  EXPECT_TRUE(advice().starts_with("Wait, since a rollout")) << advice();
 }
 
 TEST_F(Conditions, AMachineThatRevertedAStableProfileIsReported) {
