@@ -86,6 +86,8 @@ void examine_reach(const state::Snapshot& snapshot, const schema::IngressRoute& 
   if (route.obstacle().empty() || route.reach() == ingress::reach_state::kIdle ||
       route.reach() == ingress::reach_state::kOffline)
     return;
+  // A device's task is down at each reboot. If that lasts, the fleet's conditions say so.
+  if (!route.device().empty() && route.reach() == ingress::reach_state::kUnhealthy) return;
 
   const std::string address = route.host() + route.path(), why = one_line(route.obstacle(), 500);
   const std::string not_served = std::format("the route {} is not served: {}", address, why);
