@@ -44,7 +44,8 @@ job "sensor" {
         data        = <<-EOT
           httpd -p 80 -h /dev/shm
           while true; do
-            (date -u; cat /sys/class/thermal/thermal_zone*/temp) >/dev/shm/latest
+            (date -u; cat /sys/class/thermal/thermal_zone*/temp) >/dev/shm/next
+            mv /dev/shm/next /dev/shm/latest
             sleep {{ envOrDefault "meta.interval" "60" | parseInt }}
           done
         EOT
