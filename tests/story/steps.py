@@ -287,8 +287,9 @@ def destroy(world: World, project: Project) -> None:
 
 
 def export(world: World) -> str:
+    """The projects have local files, so only -public puts their jobs into the folder."""
     folder = tempfile.mkdtemp(prefix="folder-", dir=".")
-    world.owner.run("cluster", "export", folder)
+    world.owner.run("cluster", "export", "-public", "*/*", folder)
     return folder
 
 
