@@ -23,7 +23,8 @@ extension "rig" {
 HCL
 product nvidia "$work/steppe.hcl" -var drivers=minimal -var nvidia=debian -disk 1GiB
 default=$images/nvidia/steppe-0.1.0-amd64
-expect "the image passes the check of a channel's publisher" "$bin/steppe-image" verify "$default.efi" -cert "$key.crt"
+"$bin/steppe-image" verify "$default.efi" -cert "$key.crt" &&
+  ok "the image passes the check of a channel's publisher" || bad "the image passes the check of a channel's publisher"
 
 # Without the marker at its end, one of the kernel's own modules is unsigned.
 cat >"$work/look.hcl" <<'HCL'
