@@ -102,7 +102,8 @@ expect_text "and so does a one-off container" '^replaced$' compose run --rm --no
 expect_text "unless it is given another" '^second$' compose run --rm --no-deps -e WORD=second db sh -c 'echo $WORD'
 must steppe operator api -X PUT '/v1/var/nomad/jobs/shop/db/db?lock-acquire' <<<'{"Lock": {"ID": "mine", "TTL": "10m"}}'
 WORD=third refused "up says that a variable is locked" 'has changed or locked this variable' compose up db
-no_match "without its secrets" replaced "$work/out"
+cp "$work/out" "$work/refusal"
+no_match "without its secrets" replaced "$work/refusal"
 must steppe operator api -X PUT '/v1/var/nomad/jobs/shop/db/db?lock-release' <<<'{"Lock": {"ID": "mine"}}'
 must compose exec web touch /tmp/ill
 until_text "a check fails" unhealthy compose ps
