@@ -31,12 +31,17 @@ std::optional<uint64_t> working_version(const std::vector<state::AllocView>& all
   return version;
 }
 
-void note_onset(const schema::DeviceRecord& before, WallTime now, schema::DeviceRecord& record) {
-  if (record.good_version() != before.good_version()) record.clear_trouble_began();
-  else if (fails_now(record) && !fails_now(before)) record.set_trouble_began(now.unix_ns);
+void note_trouble(const schema::DeviceRecord& before, WallTime now, schema::DeviceRecord& record) {
+  if (record.good_version() != before.good_version()) {
+    record.clear_trouble_began();
+    record.clear_trouble_ended();
+  } else if (fails_now(record) != fails_now(before)) {
+    if (fails_now(record)) record.set_trouble_began(now.unix_ns);
+    else record.set_trouble_ended(now.unix_ns);
+  }
 }
 
-Comparison::Comparison(const state::Snapshot& snapshot, const Fleet& fleet, WallTime now) {
+Comparison::Comparison(const state::Snapshot& snapshot, const Fleet& fleet, WallTime now) : fleet_(fleet) {
   for (const auto& [id, record] : fleet.records()) {
     const schema::DeviceFailure& failure = record.failure();
     if (failure.late() && !failure.is_control() && failure.blame() != schema::DeviceFailure::DEVICE)
@@ -58,27 +63,43 @@ Comparison::Comparison(const state::Snapshot& snapshot, const Fleet& fleet, Wall
     const bool is_new = record.trouble_began() != 0 && now - WallTime{record.trouble_began()} <= kOutageSpan;
     Sample& sample = record.has_probation() && !record.probation().excused() ? counts.on_probation : counts.settled;
     if (is_new || !fails_now(record)) ++sample.devices;
-    if (is_new) ++sample.newly_troubled;
+    if (is_new)
+      sample.troubled_until.push_back(fails_now(record) ? INT64_MAX
+                                                        : std::max(record.trouble_began(), record.trouble_ended()));
+  }
+
+  for (auto& [version, counts] : versions_) {
+    std::ranges::sort(counts.settled.troubled_until);
+    std::ranges::sort(counts.on_probation.troubled_until);
   }
 }
 
-Comparison::Counts Comparison::of(uint64_t version) const {
+uint64_t Comparison::Sample::troubled_since(int64_t unix_ns) const {
+  return static_cast<uint64_t>(troubled_until.end() - std::ranges::lower_bound(troubled_until, unix_ns));
+}
+
+const Comparison::Counts& Comparison::of(uint64_t version) const {
+  static const Counts none;
   const auto found = versions_.find(version);
-  return found == versions_.end() ? Counts() : found->second;
+  return found == versions_.end() ? none : found->second;
 }
 
 // Devices that have just gone offline still count as online, so a quarter of a larger fleet is enough.
 bool Comparison::is_outage(uint64_t version) const {
+  const schema::Job* job = fleet_.version(version);
+  const int64_t since = job == nullptr ? 0 : job->submit_time();
+
   uint64_t devices = 0, troubled = 0;
   for (const auto& [other, counts] : versions_) {
     devices += counts.settled.devices + (other == version ? 0 : counts.on_probation.devices);
-    troubled += counts.settled.newly_troubled + (other == version ? 0 : counts.on_probation.newly_troubled);
+    troubled +=
+        counts.settled.troubled_since(since) + (other == version ? 0 : counts.on_probation.troubled_since(since));
   }
   return troubled > 0 && (troubled < 3 ? 2 : 4) * troubled >= devices;
 }
 
 bool Comparison::needs_control(uint64_t version, const schema::DeviceRecord& own) const {
-  const Counts counts = of(version);
+  const Counts& counts = of(version);
   return counts.returned + counts.confirmed == 0 && counts.suspects > (is_suspect(own) ? 1U : 0U);
 }
 

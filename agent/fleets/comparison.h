@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <vector>
 
 #include "agent/fleets/fleet.h"
 
@@ -16,13 +17,14 @@ namespace steppe::fleets {
 std::optional<uint64_t> working_version(const std::vector<state::AllocView>& allocs);
 
 // `before` is the record as stored, and `record` has all other changes.
-void note_onset(const schema::DeviceRecord& before, WallTime now, schema::DeviceRecord& record);
+void note_trouble(const schema::DeviceRecord& before, WallTime now, schema::DeviceRecord& record);
 
 class Comparison {
  public:
   Comparison(const state::Snapshot& snapshot, const Fleet& fleet, WallTime now);
 
-  // Whether trouble has just begun on many of the devices that do not have this version on probation.
+  // Whether trouble has just begun on many of the devices that do not have this version on probation. Trouble that
+  // had ended when the version was submitted, such as that of a reboot, cannot explain its failure and does not count.
   bool is_outage(uint64_t version) const;
   // Whether a control has yet to show that its former version works.
   bool awaits_control(uint64_t version) const { return of(version).returning > 0; }
@@ -36,15 +38,19 @@ class Comparison {
 
  private:
   struct Sample {
-    uint64_t devices = 0, newly_troubled = 0;
+    uint64_t devices = 0;
+    std::vector<int64_t> troubled_until;  // of each device whose trouble is new, ascending
+
+    uint64_t troubled_since(int64_t unix_ns) const;
   };
   struct Counts {
     Sample on_probation, settled;
     uint64_t suspects = 0, doubted = 0;  // have had such trouble in their probation, and have it now
     uint64_t returning = 0, returned = 0, confirmed = 0;  // controls, and others that have failed it
   };
-  Counts of(uint64_t version) const;
+  const Counts& of(uint64_t version) const;
 
+  const Fleet& fleet_;
   std::map<uint64_t, Counts> versions_;
 };
 

@@ -313,7 +313,7 @@ Judgement judge_fleet(const state::Snapshot& snapshot, const Fleet& fleet, const
     if (const schema::Job* good = record.has_good_version() ? fleet.version(record.good_version()) : nullptr)
       watch_beside_others(fleet.record(id), conduct_of(fleet, *good, *node, allocs, around), sight, around.now, others,
                           record);
-    note_onset(fleet.record(id), around.now, record);
+    note_trouble(fleet.record(id), around.now, record);
 
     wanted.insert(sight.wanted);
     out.needed_versions.insert(sight.target);

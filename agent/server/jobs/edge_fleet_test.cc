@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/model/edge.h"
+#include "agent/model/groups/task_check.h"
 #include "agent/model/groups/together.h"
 #include "agent/model/settings/job_settings.h"
 #include "agent/model/update_kind.h"
@@ -314,6 +315,61 @@ TEST_F(EdgeFleet, ASysbatchJobWaitsUntilTheDeadline) {
   pass(3min);
   EXPECT_EQ(devices[0].runs, "once");
   EXPECT_EQ(devices[1].runs, "");
+}
+
+// Two devices on which the release "bad" fails, and whose checks fail for a while, as after a reboot.
+class TroubledDevices : public EdgeFleet {
+ protected:
+  void SetUp() override {
+    verdict = "device";
+    begin_with(2);
+    pass(15min);
+    for (Device& device : devices) device.fragile = true;
+    report_checks("critical");
+    pass(kTick);
+  }
+
+  void report_checks(const std::string& status) {
+    for (const schema::Allocation& alloc : cluster.allocs("app")) {
+      if (alloc.desired_status() != "run") continue;
+
+      schema::AllocUpdateRequest report;
+      report.set_node_id(alloc.node_id());
+      report.set_secret_id("secret-" + alloc.node_id());
+      schema::Allocation& next = *report.add_alloc();
+      next.set_id(alloc.id());
+      next.set_client_status("running");
+      schema::TaskState& task = (*next.mutable_task_states())["t"];
+      task.set_state("running");
+      task.set_started_at(1);
+      (*task.add_events()->mutable_details())[model::kTaskCheckStatus] = status;
+      cluster.call<Method::kNodeUpdateAlloc>(report);
+    }
+  }
+
+  std::string newest_release() {
+    return cluster.snapshot().job("default", "app")->decode().task_groups(0).tasks(0).env().at("RELEASE");
+  }
+};
+
+TEST_F(TroubledDevices, TroubleThatEndedBeforeAVersionDoesNotExcuseIt) {
+  report_checks("passing");
+  pass(1min);
+  release("bad", "system", 2);
+  pass(4min);
+  EXPECT_EQ(newest_release(), "first");
+  EXPECT_EQ(running("first"), 2);
+}
+
+TEST_F(TroubledDevices, AVersionThatFailsDuringTroubleIsRevertedAfterItsSecondTry) {
+  release("bad", "system", 2);
+  pass(4min);
+  EXPECT_EQ(newest_release(), "bad");
+  EXPECT_EQ(running("first"), 2);
+
+  pass(15min);
+  EXPECT_EQ(newest_release(), "first");
+  EXPECT_EQ(running("first"), 2);
 }
 
 // Groups that stay together on three devices. The parameter is the job's type.
