@@ -197,8 +197,10 @@ io::Task<endpoint::Outcome<schema::RolloutPlanReply>> forecast(io::Loop& loop, s
   for (auto batch = batches.rbegin(); batch != batches.rend(); ++batch)
     leaving.insert(leaving.end(), batch->begin(), batch->end());
   if (const std::optional<schema::Rollout> open = open_rollout(snapshot)) {
-    reply.add_warnings(std::format("rollout {} of {} is still {}, and one goes at a time", open->id().substr(0, 8),
-                                   open->version(), open->status()));
+    const bool may_give_way = open->awaits_edge() || !open->catches_up_with().empty();
+    reply.add_warnings(std::format(
+        "rollout {} of {} is still {}, and one goes at a time{}", open->id().substr(0, 8), open->version(),
+        open->status(), may_give_way ? ". It gives way to a rollout that has all the machines that it waits for" : ""));
   }
   warn_of_sites(snapshot, leaving, reply);
   warn_of_jobs(snapshot, leaving, reply);
