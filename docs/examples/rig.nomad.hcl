@@ -5,8 +5,7 @@ variable "image" {
 }
 
 job "rig" {
-  type      = "system"
-  node_pool = "all"
+  type = "system"
 
   update {
     max_parallel     = 5

@@ -53,6 +53,7 @@ service {
 }
 HCL
 sed -e '/^ *config {/{r task.hcl' -e 'd}' -e 's/min_healthy_time = "2m"/min_healthy_time = "1s"/' \
+  -e 's/^job .*/&\nnode_pool = "rigs"/' \
   -e 's/^ *restart {.*/&\nservice {\nname = "rig"\nprovider = "nomad"\n}/' /src/docs/examples/rig.nomad.hcl >rig.hcl
 expect_text "a wrong end is refused" 'end = "2:30": expected a minute' steppe job run - < <(sed 's/"30 2"/"2:30"/' rig.hcl)
 expect "job run does not wait for the hours" timeout 60 "$bin/steppe" job run rig.hcl

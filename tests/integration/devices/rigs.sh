@@ -25,7 +25,8 @@ join_rig c2
 # The stand-in miner finds 30 million hashes a second on each card that it can open.
 miner='cards=$(ls /dev/dri/render* /dev/nvidia[0-9] 2>/dev/null | wc -l); echo "cards=$cards"; trap exit TERM
 while :; do echo "hashes_per_second $((cards * 30000000))$(cat /local/unit 2>/dev/null)" >/secrets/metrics.prom; sleep 1; done'
-CONFIG=$(container "$miner") awk '/^ *config \{/ { print "config {\n" ENVIRON["CONFIG"] "\n}"; next } 1' \
+CONFIG=$(container "$miner") awk '/^job / { print $0 "\nnode_pool = \"rigs\""; next }
+  /^ *config \{/ { print "config {\n" ENVIRON["CONFIG"] "\n}"; next } 1' \
   /src/docs/examples/rig.nomad.hcl >rig.hcl
 sed 's/steppe_all_devices = "gpu"/steppe_all_devices = "true"/' rig.hcl >wrong.hcl
 expect_text "a wrong name is refused" 'names "true", so its resources need' steppe job run -detach wrong.hcl
