@@ -18,7 +18,8 @@ services:
   page:
     image: busybox:1
     stop_signal: SIGKILL
-    command: [sh, -c, "echo page of $$STEPPE_NODE_NAME >/tmp/index.html; exec httpd -f -h /tmp"]
+    restart: always
+    command: [sh, -c, "test ! -e /alloc/broken || exit 1; echo page of $$STEPPE_NODE_NAME >/tmp/index.html; exec httpd -f -h /tmp"]
     labels: {steppe.https: "$${node.unique.name}.devices.internal:80 login"}
 YAML
 login_of() { echo "owner:$(/tmp/acme/usr/bin/caddy hash-password --plaintext "secret-$1")"; }
@@ -104,6 +105,11 @@ set_address c1 "${address[c1]}"
 until_text "it returns, on the ingress's network" '^page of c1 +200' ask c1.devices.internal -u owner:secret-c1
 until_text "where the direct way is used" '^served$' state_of c1.devices.internal
 expect "Caddy has not reloaded for any of that" test "$before" = "$(reloads)"
+
+page=$(query job/meter/allocations 'map(select(.NodeName == "c3" and .ClientStatus == "running"))[0].ID')
+must steppe alloc exec -i=false -t=false "$page" touch /alloc/broken
+must steppe alloc signal -s SIGKILL "$page"
+until_text "health names a device whose page stays down" 'task-.*c3' conditions_of meter
 
 back_on_lan c4
 until_text "a node that leaves its NAT is reached directly" '^served$' state_of rig.internal
