@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from checks import problems
 from device_behind_nat import device_behind_nat
 from large_file import large_file
 from office import open_office
@@ -65,7 +66,15 @@ def revert(world: World, project: Project) -> None:
 
 
 def break_release(world: World, project: Project) -> None:
-    world.fault = Fault(f"job {project.name} in {project.team}", way_back(world, project))
+    """The owner goes back. If the servers have done that first, health asks for a corrected release."""
+    go_back = way_back(world, project)
+
+    def undo() -> None:
+        go_back()
+        if any("was rolled back" in one["Cause"] for one in problems(world)):
+            deploy(world, project)
+
+    world.fault = Fault(f"job {project.name} in {project.team}", undo)
     project.crashes = True
     world.up(project, "-detach")
 
