@@ -72,10 +72,11 @@ def main() -> None:
     if not TREE.is_dir():
         sys.exit(f"{TREE} is missing: tools/test release makes it")
 
-    folders = ("agent", "drivers", "image", "init", "tests")
-    listing = ["git", "-c", "safe.directory=*", "ls-files", *(f"{folder}/*.h" for folder in folders)]
+    if not sys.argv[1:]:
+        sys.exit("name the headers, or run tools/tidy/tidy --headers for all")
+
     groups = defaultdict(list)
-    for header in sys.argv[1:] or subprocess.check_output(listing, text=True).splitlines():
+    for header in sys.argv[1:]:
         groups[large_headers_of(header)].append(header)
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
