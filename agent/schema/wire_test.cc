@@ -117,7 +117,7 @@ TEST(Wire, TheFieldsThatStoredRowsHaveGainedStillRead) {
     ASSERT_TRUE(read->ParseFromString(unhex(columns.at(2)).value())) << name;
     EXPECT_TRUE(pb::util::MessageDifferencer::Equals(*read, *meant)) << name << ": " << read->ShortDebugString();
   }
-  EXPECT_EQ(rows, 34);
+  EXPECT_EQ(rows, 35);
 }
 
 // Bytes of a log command as the first release wrote them.

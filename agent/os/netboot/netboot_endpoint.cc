@@ -296,7 +296,10 @@ io::Task<Outcome<>> NetbootEndpoint::approve(const Change& request, const Call& 
   // quorum a voter short, and nobody would be asked.
   const schema::NetbootSettings settings = stored_settings(snapshot).value_or(schema::NetbootSettings());
   const bool installs_itself = !listed && installation_for(snapshot, identity_for(settings, rule)).has_value();
-  rule.set_verdict(std::string(request.once() || request.server() || installs_itself ? kApproved : kAllowed));
+  const bool is_once = request.once() || request.server();
+  rule.set_verdict(std::string(is_once || installs_itself ? kApproved : kAllowed));
+  rule.set_allowed_if_diskless(installs_itself && !is_once);
+  if (rule.allowed_if_diskless()) rule.set_id(ids.front());  // A machine's report has no UUID.
   rule.set_approved_key(machine.public_key);
   rule.set_server(request.server());
   co_return co_await decide(std::move(rule), call, reply);

@@ -12,6 +12,7 @@
 #include "agent/os/netboot/tftp.h"
 #include "agent/os/netboot/waiting_room.h"
 #include "agent/os/rollout/leftovers.h"
+#include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/server/core/item_batch.h"
@@ -149,6 +150,7 @@ class Netboot : public testing::Test {
     *(installed ? report.add_installed_macs() : report.add_boot_macs()) = kMac;
     server::ItemBatch command;
     command.put(tables::kMachines, node, report);
+    rollout::allow_if_diskless(core.store.snapshot(), report, command);
     ASSERT_TRUE(finish(command.commit(core)).ok());
   }
   void store_profile(schema::ProfileVersion version) {
@@ -392,6 +394,23 @@ TEST_F(Netboot, AMachineThatInstallsItselfIsApprovedOnce) {
   EXPECT_FALSE(start().result);
 }
 
+TEST_F(Netboot, AMachineThatFindsNoDiskToInstallOnIsListed) {
+  schema::ProfileVersion installing;
+  installing.mutable_install();
+  store_profile(installing);
+  enable();
+
+  for (const bool once : {true, false}) {
+    auto approval = naming(start().code());
+    approval.set_once(once);
+    cluster.call<kNetbootApprove>(approval);
+    cluster.run_for(10s);
+    report_start(cluster.add_node(), "diskless", false);
+    EXPECT_EQ(cluster.call<kNetbootList>({}).rules(0).verdict(), once ? "approved" : "allowed");
+  }
+  EXPECT_TRUE(start().result);
+}
+
 TEST_F(Netboot, TheListAloneAdmitsToNoPoolWithSecrets) {
   schema::ProfileVersion secret;
   secret.set_has_secrets(true);
@@ -425,6 +444,13 @@ TEST_F(Netboot, AControllersCardNeitherNamesNorAdmitsAMachine) {
   EXPECT_EQ(cluster.call<kNetbootApprove>(naming(machine.code())).rule().id(), "mac-02-00-5e-10-00-01");
   cluster.run_for(10s);
   EXPECT_EQ(machine.config().identity.hostname, "steppe-02005e100001");
+
+  schema::MachineReport other;
+  other.add_installed_macs("00:00:00:00:00:01");
+  server::ItemBatch command;
+  command.put(tables::kMachines, cluster.add_node(), other);
+  ASSERT_TRUE(finish(command.commit(core)).ok());
+  EXPECT_TRUE(start().result) << "an installed machine with the same card does not keep it out";
 }
 
 TEST_F(Netboot, EachFirmwareIsToldItsFile) {

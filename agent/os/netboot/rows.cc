@@ -63,7 +63,8 @@ bool rule_admits(const state::Snapshot& snapshot, const schema::NetbootSettings&
   if (!rule || rule->verdict() == kDenied) return false;
   if (rule->approved_key() == public_key) return true;
 
-  const std::optional<InstalledMachine> installed = installed_by_cards(snapshot, ids);
+  // Its other cards may have the same address in every machine, as that of a management controller has.
+  const std::optional<InstalledMachine> installed = installed_by_cards(snapshot, {rule->id(), ids.front()});
   if (installed && !installed->shown.offered()) return false;
   return !pool_has_secrets(snapshot, pool_of(identity_for(settings, rule)));
 }
