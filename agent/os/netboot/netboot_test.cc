@@ -12,7 +12,7 @@
 #include "agent/os/netboot/tftp.h"
 #include "agent/os/netboot/waiting_room.h"
 #include "agent/os/rollout/leftovers.h"
-#include "agent/os/rollout/machines.h"
+#include "agent/os/rollout/readmission.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/schema/profile.pb.h"
 #include "agent/server/core/item_batch.h"
@@ -409,6 +409,33 @@ TEST_F(Netboot, AMachineThatFindsNoDiskToInstallOnIsListed) {
     EXPECT_EQ(cluster.call<kNetbootList>({}).rules(0).verdict(), once ? "approved" : "allowed");
   }
   EXPECT_TRUE(start().result);
+}
+
+TEST_F(Netboot, ARolloutKnowsWhichMachineWouldWaitAfterItsReboot) {
+  schema::ProfileVersion secret;
+  secret.set_has_secrets(true);
+  secret.mutable_spec()->add_node_pools("vault");
+  store_profile(secret);
+  enable();
+
+  schema::MachineReport report;
+  report.add_boot_macs(kMac);
+  const auto why = [&](const char* pool) { return rollout::why_not_readmitted(core.store.snapshot(), report, pool); };
+  EXPECT_EQ(why("default"), "") << "its UUID may be listed";
+
+  auto approval = naming(start().code());
+  approval.set_once(true);
+  cluster.call<kNetbootApprove>(approval);
+  EXPECT_TRUE(why("default").contains("approved for one start"));
+
+  cluster.call<kNetbootAllow>(naming(kMac));
+  EXPECT_EQ(why("default"), "");
+  EXPECT_TRUE(why("vault").contains("a pool with secrets"));
+  cluster.call<kNetbootCreateKey>({});
+  EXPECT_EQ(why("vault"), "");
+
+  cluster.call<kNetbootDeny>(naming(kMac));
+  EXPECT_TRUE(why("default").contains("denies it"));
 }
 
 TEST_F(Netboot, TheListAloneAdmitsToNoPoolWithSecrets) {

@@ -4,26 +4,13 @@
 #include "agent/os/netboot/installed_machines.h"
 #include "agent/os/rollout/behind.h"
 #include "agent/os/rollout/profile_rows.h"
+#include "agent/os/rollout/readmission.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/state/items.h"
 #include "agent/state/tables/tables.h"
 #include "init/upgrade/version.h"
 
 namespace steppe::netboot {
-namespace {
-
-// A profile with secrets selects by the pool alone.
-bool pool_has_secrets(const state::Snapshot& snapshot, const std::string& pool) {
-  for (const schema::Profile& profile : rollout::stored_profiles(snapshot)) {
-    for (const schema::ProfileVersion* version : {rollout::target_version(profile), rollout::stable_version(profile)}) {
-      if (version != nullptr && version->has_secrets() && fleets::one_matches(version->spec().node_pools(), pool))
-        return true;
-    }
-  }
-  return false;
-}
-
-}  // namespace
 
 std::string pool_of(const schema::NetbootIdentity& identity) {
   return identity.node_pool().empty() ? "default" : identity.node_pool();
@@ -66,7 +53,7 @@ bool rule_admits(const state::Snapshot& snapshot, const schema::NetbootSettings&
   // Its other cards may have the same address in every machine, as that of a management controller has.
   const std::optional<InstalledMachine> installed = installed_by_cards(snapshot, {rule->id(), ids.front()});
   if (installed && !installed->shown.offered()) return false;
-  return !pool_has_secrets(snapshot, pool_of(identity_for(settings, rule)));
+  return !rollout::pool_has_secrets(snapshot, pool_of(identity_for(settings, rule)));
 }
 
 bool holds_its_name(const state::Snapshot& snapshot, const schema::NetbootRule& rule, WallTime now) {

@@ -5,7 +5,6 @@
 #include "agent/fleets/selector.h"
 #include "agent/os/rollout/replaced_nodes.h"
 #include "agent/os/rollout/rows.h"
-#include "agent/schema/netboot.pb.h"
 #include "agent/state/tables/tables.h"
 #include "init/base/text.h"
 
@@ -86,19 +85,6 @@ std::vector<std::string> boot_ids_of(const schema::MachineReport& report) {
     if (mac.size() == kMacTextSize && ids.size() < kMostBootCards) ids.push_back(std::move(id));
   }
   return ids;
-}
-
-void allow_if_diskless(const state::Snapshot& snapshot, const schema::MachineReport& report, server::ItemBatch& batch) {
-  if (!report.installed_macs().empty()) return;
-
-  for (const std::string& id : boot_ids_of(report)) {
-    std::optional<schema::NetbootRule> rule = tables::kNetbootRules.find(snapshot, id);
-    if (!rule || !rule->allowed_if_diskless()) continue;
-
-    rule->set_verdict("allowed");
-    rule->clear_allowed_if_diskless();
-    batch.put(tables::kNetbootRules, id, *rule).if_index(tables::kNetbootRules.row_index(snapshot, id));
-  }
 }
 
 }  // namespace steppe::rollout

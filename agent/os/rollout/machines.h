@@ -7,7 +7,6 @@
 
 #include "agent/schema/node.pb.h"
 #include "agent/schema/rollout.pb.h"
-#include "agent/server/core/item_batch.h"
 #include "agent/state/node_meta.h"
 #include "agent/state/snapshot.h"
 
@@ -39,8 +38,5 @@ std::vector<KnownMachine> unreported_machines(const state::Snapshot& snapshot, c
 bool runs_image(const schema::MachineReport& report, const schema::Image& image);
 // Returns the names by which network boot knows its cards.
 std::vector<std::string> boot_ids_of(const schema::MachineReport& report);
-// A machine that was approved to install itself may have found no disk. It then needs admission at each start, so
-// network boot lists it.
-void allow_if_diskless(const state::Snapshot& snapshot, const schema::MachineReport& report, server::ItemBatch& batch);
 
 }  // namespace steppe::rollout

@@ -7,6 +7,7 @@
 #include "agent/os/rollout/behind.h"
 #include "agent/os/rollout/forecast.h"
 #include "agent/os/rollout/machines.h"
+#include "agent/os/rollout/readmission.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/server/core/item_batch.h"
 #include "agent/server/core/led.h"

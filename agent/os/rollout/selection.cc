@@ -9,6 +9,7 @@
 #include "agent/model/update_kind.h"
 #include "agent/os/images/fit.h"
 #include "agent/os/rollout/profile_rows.h"
+#include "agent/os/rollout/readmission.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/os/rollout/rules.h"
 #include "agent/os/rollout/sources.h"
@@ -172,6 +173,7 @@ std::string TurnMaker::admit_image(const KnownMachine& machine, const schema::Im
 
   if (serving_.contains(machine.id)) return "it is a diskless server, which needs an approval after each start";
   if (!snapshot_.item(tables::kNetbootSettings, "settings")) return "it is diskless, and network boot is off";
+  if (std::string why = why_not_readmitted(snapshot_, report, machine.node.pool()); !why.empty()) return why;
   for (const std::string& id : boot_ids_of(report)) {
     row.add_boot_ids(id);
     if (const auto pin = snapshot_.item(tables::kNetbootPins, id)) row.set_former_pin(pin->value());

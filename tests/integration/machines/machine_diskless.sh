@@ -13,8 +13,11 @@ expect_text "an approval of all needs their number" '1 are waiting, not 2' stepp
 must steppe netboot approve -all 1 -node-class diskless
 reaches "it takes no disk with anything on it" 'stays diskless: /dev/vda is not blank' console m2
 reaches "and joins" " $name +ready" steppe rollout machines
+reaches "which puts it on the list" 'mac-02-00-00-00-01-02 +allowed' steppe netboot machines
 
 write_profile "before_jobs = true" 17
+mv web.hcl secret.hcl
+grep -v '^file ' secret.hcl >web.hcl
 expect_text "it needs no reboot for the agent's settings" " $name +restart" profile plan web.hcl
 profile apply web.hcl >out 2>&1 || give_up "it takes the profile"
 expect_text "it has the sysctl" '^17' swappiness_of $name
@@ -32,5 +35,9 @@ reaches "and the mirror" "^$name$" completed_on pull
 printf 'profile "edge" {\n  rollout { soak = "1s" }\n}\nagent {\n  client { edge = true }\n}\n' >edge.hcl
 profile apply edge.hcl >out 2>&1 || give_up "it takes a second profile"
 expect_text "which makes it an edge node" '^true$' query "node/$(node_id $name)" '.Attributes["steppe.edge"]'
+
+profile apply secret.hcl >out 2>&1 || give_up "it takes a secret"
+expect_text "after which no rollout reboots it, since it would wait for an approval" 'diskless in a pool with secrets' \
+  sh -c "$bin/steppe rollout plan -downgrade -node-class diskless 0.1.0 2>&1; true"
 expect "nothing was written to its disk" test "$(stat -c %y m2/disk)" = "$written"
 end_test
