@@ -142,7 +142,7 @@ install_machine() {
 
 joins() { needs=$1 reaches "$1 is a node of the cluster" " $1 .* ready" steppe node status; }
 slots_of() { steppe machine slots -node "$1" -json | jq -r '[.Slots[] | .File + ":" + .State] | join(" ")'; }
-in_browser() { STEPPE_ADDR=$NOMAD_ADDR node /src/agent/ui/tests/machine.js "$@"; }
+on_machine_page() { STEPPE_ADDR=$NOMAD_ADDR node /src/agent/ui/tests/machine.js "$@"; }
 
 # The job brings its image as an artifact, so that it runs on machines without a registry mirror.
 pack_container_image() {

@@ -49,7 +49,7 @@ expect_text "it takes a profile" '1 current' steppe machine profile status all
 must steppe image publish "$site_images"/next/*.efi
 expect_text "an image without its extension is refused" 'm1: it would lose the extension shares' steppe rollout plan -downgrade 0.1.1
 
-expect "the web UI uploads an image with extensions" in_browser upload "$site_images"/with-zram/{*.efi,*.extensions/*}
+expect "the web UI uploads an image with extensions" on_machine_page upload "$site_images"/with-zram/{*.efi,*.extensions/*}
 before=$(received)
 roll_out with-zram 0.2.1 'complete: 1 done'
 bytes=$(($(received) - before))

@@ -49,6 +49,6 @@ repairs_data m1 'put back under their names: /data/volumes/'
 keeper pulled '' "$(pinned_to m1)"
 reaches "an image comes from the mirror that was named at set-up" '^m1$' live pulled NodeName
 
-expect "the web UI configures it, and powers it off" in_browser operate m1
+expect "the web UI configures it, and powers it off" on_machine_page operate m1
 await is_off m1
 end_test
