@@ -5,7 +5,9 @@
 #include "agent/os/rollout/leftovers.h"
 #include "agent/os/rollout/machines.h"
 #include "agent/os/rollout/rows.h"
+#include "agent/schema/netboot.pb.h"
 #include "agent/schema/tenancy.pb.h"
+#include "agent/server/core/item_batch.h"
 #include "agent/state/tables/tables.h"
 #include "tests/rollout/test_rack.h"
 
@@ -105,6 +107,45 @@ TEST(Rollout, NamesAMachineThatHasJoinedWithoutAReport) {
   for (const schema::RolloutNode& node : started.nodes()) {
     EXPECT_EQ(node.state() == "skipped", node.name() == "mute") << node.name();
     EXPECT_EQ(node.reason().contains("not yet reported"), node.name() == "mute") << node.name();
+  }
+}
+
+io::Task<void> approve_once(server::Core& core, std::string id, std::string name_if_diskless) {
+  schema::NetbootRule rule;
+  rule.set_id(id);
+  rule.set_verdict("approved");
+  rule.set_name_if_diskless(name_if_diskless);
+
+  server::ItemBatch batch;
+  batch.put(tables::kNetbootSettings, "settings", schema::NetbootSettings());
+  batch.put(tables::kNetbootRules, id, rule);
+  EXPECT_TRUE((co_await batch.commit(core)).ok());
+}
+
+TEST(Rollout, SkipsADisklessMachineThatWouldWaitForAnApproval) {
+  Rack rack(1);
+  ASSERT_TRUE(rack.publish(make_image({})).ok());
+
+  server::Core& core = rack.servers.wait_for_leader()->replica().core();
+  io::start_root(rack.servers.loop, approve_once(core, "mac-02-00-00-00-00-01", ""), [] {});
+  io::start_root(rack.servers.loop, approve_once(core, "mac-02-00-00-00-00-02", "no-disk"), [] {});
+  rack.servers.loop.run_for(1s);
+
+  for (const auto& [name, mac] : {std::pair{"once", "02:00:00:00:00:01"}, {"no-disk", "02:00:00:00:00:02"}}) {
+    schema::MachineReportRequest request = join_without_report(rack, name, "steppe");
+    schema::MachineReport& report = *request.mutable_report();
+    report.set_has_slots(false);
+    report.set_diskless(true);
+    report.clear_server_id();
+    report.add_boot_macs(mac);
+    ASSERT_TRUE(rack.call<Method::kRolloutReport>(request).ok());
+  }
+
+  const schema::RolloutReply started = rack.start().value();
+  EXPECT_EQ(started.nodes_size(), 7);
+  for (const schema::RolloutNode& node : started.nodes()) {
+    EXPECT_EQ(node.state() == "skipped", node.name() == "once") << node.name() << ": " << node.reason();
+    EXPECT_EQ(node.reason().contains("approved for one start"), node.name() == "once") << node.name();
   }
 }
 

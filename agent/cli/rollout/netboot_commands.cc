@@ -165,7 +165,7 @@ io::Task<int> decide_on_machine(Context& context, const Flags& flags, std::strin
     what = std::format("is approved{}{}", request.server() ? " and may become a server" : "",
                        reply.rule().verdict() == "approved" ? ", for this start alone"
                                                             : "; at its next starts it is allowed, as a client");
-    if (reply.rule().allowed_if_diskless()) what += "; if it finds no disk, it is allowed at its next starts";
+    if (!reply.rule().name_if_diskless().empty()) what += "; if it stays diskless, it is allowed at its next starts";
   }
   context.ui().line(printable(std::format("Machine {} {}", reply.rule().id(), what)));
   co_return 0;

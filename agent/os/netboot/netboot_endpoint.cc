@@ -295,11 +295,14 @@ io::Task<Outcome<>> NetbootEndpoint::approve(const Change& request, const Call& 
   // A machine that installs itself never asks again. A server that came back as a client by the list would leave the
   // quorum a voter short, and nobody would be asked.
   const schema::NetbootSettings settings = stored_settings(snapshot).value_or(schema::NetbootSettings());
-  const bool installs_itself = !listed && installation_for(snapshot, identity_for(settings, rule)).has_value();
+  const schema::NetbootIdentity identity = identity_for(settings, rule);
+  const bool installs_itself = !listed && installation_for(snapshot, identity).has_value();
   const bool is_once = request.once() || request.server();
   rule.set_verdict(std::string(is_once || installs_itself ? kApproved : kAllowed));
-  rule.set_allowed_if_diskless(installs_itself && !is_once);
-  if (rule.allowed_if_diskless()) rule.set_id(ids.front());  // A machine's report has no UUID.
+  if (installs_itself && !is_once)
+    rule.set_name_if_diskless(identity.name().empty() ? machine.default_name : identity.name());
+  // A machine's reports have no UUID.
+  if (!listed && rule.verdict() == kApproved && rule.id().starts_with("uuid-")) rule.set_id(ids.front());
   rule.set_approved_key(machine.public_key);
   rule.set_server(request.server());
   co_return co_await decide(std::move(rule), call, reply);
@@ -344,7 +347,9 @@ io::Task<Outcome<>> NetbootEndpoint::withdraw(const Change& request, const Call&
 
 Outcome<schema::NetbootAnswer> NetbootEndpoint::let_wait(const schema::NetbootAskRequest& request,
                                                          const std::vector<std::string>& ids) {
-  WaitingRoom::Machine machine{.public_key = request.ask().public_key(), .asked = core_.loop.now()};
+  WaitingRoom::Machine machine{.public_key = request.ask().public_key(),
+                               .default_name = name_by_cards(naming_ids(request.ask(), ids)),
+                               .asked = core_.loop.now()};
   STEPPE_TRY(const std::string code, code_of(machine.public_key));
   std::string hardware = request.ask().hardware().substr(0, kLongestHardware);
   std::ranges::replace_if(hardware, [](unsigned char c) { return c < 0x20 || c >= 0x7f; }, '?');

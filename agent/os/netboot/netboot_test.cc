@@ -150,7 +150,8 @@ class Netboot : public testing::Test {
     *(installed ? report.add_installed_macs() : report.add_boot_macs()) = kMac;
     server::ItemBatch command;
     command.put(tables::kMachines, node, report);
-    rollout::allow_if_diskless(core.store.snapshot(), report, command);
+    const state::Snapshot snapshot = core.store.snapshot();
+    rollout::settle_approval(snapshot, *snapshot.node(*NodeId::parse(node)), report, command);
     ASSERT_TRUE(finish(command.commit(core)).ok());
   }
   void store_profile(schema::ProfileVersion version) {
@@ -400,14 +401,28 @@ TEST_F(Netboot, AMachineThatFindsNoDiskToInstallOnIsListed) {
   store_profile(installing);
   enable();
 
-  for (const bool once : {true, false}) {
+  const std::string own = cluster.add_node([](schema::Node& node) { node.set_name("steppe-02005e100001"); });
+  const auto approve = [&](bool once) {
     auto approval = naming(start().code());
     approval.set_once(once);
     cluster.call<kNetbootApprove>(approval);
     cluster.run_for(10s);
-    report_start(cluster.add_node(), "diskless", false);
-    EXPECT_EQ(cluster.call<kNetbootList>({}).rules(0).verdict(), once ? "approved" : "allowed");
-  }
+  };
+  const auto verdict_after_report_of = [&](const std::string& node) {
+    report_start(node, "diskless", false);
+    return cluster.call<kNetbootList>({}).rules(0).verdict();
+  };
+
+  approve(true);
+  EXPECT_EQ(verdict_after_report_of(own), "approved");
+
+  approve(false);
+  report_start(own, "from its disk");
+  EXPECT_EQ(verdict_after_report_of(own), "approved") << "it has installed itself";
+
+  approve(false);
+  EXPECT_EQ(verdict_after_report_of(cluster.add_node()), "approved") << "another node claims its address";
+  EXPECT_EQ(verdict_after_report_of(own), "allowed");
   EXPECT_TRUE(start().result);
 }
 

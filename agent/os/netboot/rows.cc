@@ -4,7 +4,6 @@
 #include "agent/os/netboot/installed_machines.h"
 #include "agent/os/rollout/behind.h"
 #include "agent/os/rollout/profile_rows.h"
-#include "agent/os/rollout/readmission.h"
 #include "agent/os/rollout/rows.h"
 #include "agent/state/items.h"
 #include "agent/state/tables/tables.h"

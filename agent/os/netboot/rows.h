@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/os/rollout/readmission.h"
 #include "agent/schema/netboot.pb.h"
 #include "agent/state/snapshot.h"
 #include "init/base/clock.h"
@@ -12,10 +13,10 @@
 // This room's rows of the item table (agent/state/items.h), and what follows from them. Pure.
 namespace steppe::netboot {
 
-inline constexpr std::string_view kSettingsId = "settings";
-inline constexpr std::string_view kKeyId = "key", kConfigId = "config";  // of tables::kNetbootSecrets
+using rollout::kAllowed, rollout::kApproved, rollout::kDenied, rollout::kKeyId;
 
-inline constexpr std::string_view kAllowed = "allowed", kApproved = "approved", kDenied = "denied";  // verdicts
+inline constexpr std::string_view kSettingsId = "settings";
+inline constexpr std::string_view kConfigId = "config";  // of tables::kNetbootSecrets
 inline constexpr std::string_view kUnknownWait = "wait", kUnknownRefused = "refuse";
 inline constexpr uint16_t kDefaultPort = 4650;
 

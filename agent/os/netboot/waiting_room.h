@@ -20,6 +20,7 @@ class WaitingRoom {
   struct Machine {
     schema::NetbootWaiting shown;
     std::string public_key;
+    std::string default_name;  // if its rule gives it none
     MonoTime asked;
   };
   enum class Entered : uint8_t { kNew, kAgain, kFull };

@@ -77,13 +77,15 @@ bool runs_image(const schema::MachineReport& report, const schema::Image& image)
   return report.version() == image.version() && report.arch() == image.arch();
 }
 
+std::string boot_id_of(std::string_view mac) {
+  std::string id = "mac-" + lower(mac);
+  std::ranges::replace(id, ':', '-');
+  return id;
+}
+
 std::vector<std::string> boot_ids_of(const schema::MachineReport& report) {
   std::vector<std::string> ids;
-  for (const std::string& mac : report.boot_macs()) {
-    std::string id = "mac-" + lower(mac);
-    std::ranges::replace(id, ':', '-');
-    if (mac.size() == kMacTextSize && ids.size() < kMostBootCards) ids.push_back(std::move(id));
-  }
+  for (const std::string& mac : report.boot_macs()) ids.push_back(boot_id_of(mac));
   return ids;
 }
 

@@ -36,7 +36,8 @@ std::vector<KnownMachine> unreported_machines(const state::Snapshot& snapshot, c
 
 // A machine without slots does not know the digest of its image, so its version counts.
 bool runs_image(const schema::MachineReport& report, const schema::Image& image);
-// Returns the names by which network boot knows its cards.
+// Return the names by which network boot knows a network card, and those of a diskless machine.
+std::string boot_id_of(std::string_view mac);
 std::vector<std::string> boot_ids_of(const schema::MachineReport& report);
 
 }  // namespace steppe::rollout

@@ -21,15 +21,16 @@ bool pool_has_secrets(const state::Snapshot& snapshot, std::string_view pool) {
   return false;
 }
 
-void allow_if_diskless(const state::Snapshot& snapshot, const schema::MachineReport& report, server::ItemBatch& batch) {
-  if (!report.installed_macs().empty()) return;
-
-  for (const std::string& id : boot_ids_of(report)) {
+void settle_approval(const state::Snapshot& snapshot, const state::NodeView& node, const schema::MachineReport& report,
+                     server::ItemBatch& batch) {
+  const bool is_installed = !report.installed_macs().empty();
+  for (const std::string& mac : is_installed ? report.installed_macs() : report.boot_macs()) {
+    const std::string id = boot_id_of(mac);
     std::optional<schema::NetbootRule> rule = tables::kNetbootRules.find(snapshot, id);
-    if (!rule || !rule->allowed_if_diskless()) continue;
+    if (!rule || rule->name_if_diskless().empty() || rule->name_if_diskless() != node.name()) continue;
 
-    rule->set_verdict("allowed");
-    rule->clear_allowed_if_diskless();
+    if (!is_installed) rule->set_verdict(std::string(kAllowed));
+    rule->clear_name_if_diskless();
     batch.put(tables::kNetbootRules, id, *rule).if_index(tables::kNetbootRules.row_index(snapshot, id));
   }
 }
@@ -41,13 +42,13 @@ std::string why_not_readmitted(const state::Snapshot& snapshot, const schema::Ma
   for (const std::string& id : boot_ids_of(report)) {
     const std::optional<schema::NetbootRule> rule = tables::kNetbootRules.find(snapshot, id);
     if (!rule) continue;
-    if (rule->verdict() == "denied") return "it is diskless, and network boot denies it";
+    if (rule->verdict() == kDenied) return "it is diskless, and network boot denies it";
 
-    if (rule->verdict() == "allowed") is_listed = true;
+    if (rule->verdict() == kAllowed) is_listed = true;
     else approved_once = id;
   }
 
-  if (snapshot.item(tables::kNetbootSecrets, "key")) return "";
+  if (snapshot.item(tables::kNetbootSecrets, kKeyId)) return "";
   if (pool_has_secrets(snapshot, pool))
     return "it is diskless in a pool with secrets, and needs the enrolment key or an approval after each start";
   if (is_listed || approved_once.empty()) return "";

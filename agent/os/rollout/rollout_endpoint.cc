@@ -90,7 +90,7 @@ io::Task<Outcome<>> RolloutEndpoint::report(const schema::MachineReportRequest& 
     }
     const auto stored = snapshot.item(tables::kMachines, node.id().text());
     if (!stored || stored->value() != value) command.put(tables::kMachines, node.id().text(), request.report());
-    allow_if_diskless(snapshot, request.report(), command);
+    settle_approval(snapshot, node, request.report(), command);
   }
   if (command.empty()) co_return Outcome<>();
   co_return co_await command.commit(core_, *reply.mutable_meta());
