@@ -16,6 +16,7 @@
 #include "agent/server/enrollment/stored_authority.h"
 #include "agent/server/keyring/introduction.h"
 #include "agent/server/keyring/keyring.h"
+#include "agent/server/nodes/node_pool_endpoint.h"
 #include "agent/state/tables/tables.h"
 #include "init/sys/kernel/ip_prefix.h"
 
@@ -49,6 +50,7 @@ Outcome<schema::NetbootSettings> settings_of(const schema::NetbootEnableRequest&
   }
   if (!request.identity().name().empty()) return bad_request("a name is for one machine, not for all");
   STEPPE_TRY_VOID(check_identity(request.identity()));
+  STEPPE_TRY_VOID(server::check_member_pool(request.identity().node_pool()));
   *settings.mutable_identity() = request.identity();
   if (!request.config().empty()) STEPPE_TRY_VOID(check_shared_config(request.config()));
   return settings;
@@ -182,6 +184,8 @@ io::Task<Outcome<>> NetbootEndpoint::enable(const schema::NetbootEnableRequest& 
     }
     *settings.add_images() = std::move(image);
   }
+  STEPPE_CO_TRY_VOID(co_await server::make_pool(core_, settings.identity().node_pool()));
+
   server::ItemBatch batch = without_settings(core_.store.snapshot());
   batch.put(tables::kNetbootSettings, kSettingsId, settings);
   for (const schema::NetbootImage& image : settings.images()) batch.put(tables::kOfferedImages, image.digest(), {});

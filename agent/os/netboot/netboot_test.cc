@@ -426,6 +426,14 @@ TEST_F(Netboot, AMachineThatFindsNoDiskToInstallOnIsListed) {
   EXPECT_TRUE(start().result);
 }
 
+TEST_F(Netboot, ItsPoolExistsBeforeTheFirstMachine) {
+  schema::NetbootEnableRequest request;
+  request.add_images(kDigest);
+  request.mutable_identity()->set_node_pool("rack");
+  cluster.call<kNetbootEnable>(request);
+  EXPECT_TRUE(cluster.snapshot().node_pool("rack"));
+}
+
 TEST_F(Netboot, ARolloutKnowsWhichMachineWouldWaitAfterItsReboot) {
   schema::ProfileVersion secret;
   secret.set_has_secrets(true);

@@ -133,6 +133,7 @@ io::Task<Outcome<schema::JoinTokenReply>> create_join_token(Core& core, schema::
   limit_server_token(request);
   STEPPE_CO_TRY(const int64_t expires, token_expiry(request.ttl(), core.loop.wall()));
   STEPPE_CO_TRY(const JoinToken token, new_join_token(core, request));
+  STEPPE_CO_TRY_VOID(co_await make_pool(core, request.node_pool()));
 
   schema::JoinTokenReply reply;
   schema::JoinTokenRecord& record = *reply.mutable_record();

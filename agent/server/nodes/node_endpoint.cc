@@ -23,6 +23,7 @@
 #include "agent/server/nodes/node_evals.h"
 #include "agent/server/nodes/node_harms.h"
 #include "agent/server/nodes/node_holds.h"
+#include "agent/server/nodes/node_pool_endpoint.h"
 #include "agent/server/core/query.h"
 #include "agent/server/nodes/update_batcher.h"
 #include "agent/state/edge/edge_nodes.h"
@@ -75,15 +76,6 @@ Outcome<state::NodeView> node_of_request(const state::Snapshot& snapshot, std::s
   return *node;
 }
 
-// Pools come into being with the first node that names them: this region is its own authority.
-io::Task<Outcome<>> NodeEndpoint::make_pool(const std::string& pool) {
-  if (pool == "default" || core_.store.snapshot().node_pool(pool)) co_return Outcome<>();
-  schema::LogNodePoolUpsert command;
-  command.add_pools()->set_name(pool);
-  STEPPE_CO_TRY_VOID(co_await core_.commands.request(schema::LOG_NODE_POOL_UPSERT, command));
-  co_return Outcome<>();
-}
-
 io::Task<Outcome<>> NodeEndpoint::register_node(const schema::NodeRegisterRequest& request, const Call&, schema::NodeUpdateReply& reply) {
   if (!request.has_node()) co_return rpc_error("missing node for client registration");
   schema::LogNodeRegister command;
@@ -100,7 +92,7 @@ io::Task<Outcome<>> NodeEndpoint::register_node(const schema::NodeRegisterReques
   STEPPE_CO_TRY_VOID(co_await identities_.meet(node, hello, request.write().auth_token(), welcome));
   reply.set_identity(welcome.SerializeAsString());
   if (!welcome.node_id().empty()) co_return Outcome<>();
-  STEPPE_CO_TRY_VOID(co_await make_pool(node.node_pool()));
+  STEPPE_CO_TRY_VOID(co_await make_pool(core_, node.node_pool()));
   const NodeId id = *NodeId::parse(node.id());
   const NodeStatus status = *state::parse_node_status(node.status());
   NodeStatus before = NodeStatus::kInitializing;

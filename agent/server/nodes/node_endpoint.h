@@ -36,7 +36,6 @@ class NodeEndpoint {
   Done list(const schema::NodeListRequest& request, const Call& call, schema::NodeListReply& reply);
   Done allocs(const schema::NodeSpecificRequest& request, const Call& call, schema::NodeAllocsReply& reply);
 
-  Done make_pool(const std::string& pool);
   Done answer_update(NodeId node, bool matters, uint64_t index, schema::NodeUpdateReply& reply);
 
   Core& core_;

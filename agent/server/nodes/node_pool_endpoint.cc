@@ -81,6 +81,15 @@ Outcome<> check_unused(const Snapshot& snapshot, const std::string& region, cons
 
 }  // namespace
 
+io::Task<Outcome<>> make_pool(Core& core, std::string name) {
+  if (name.empty() || name == "default" || core.store.snapshot().node_pool(name)) co_return Outcome<>();
+
+  schema::LogNodePoolUpsert command;
+  command.add_pools()->set_name(name);
+  STEPPE_CO_TRY_VOID(co_await core.commands.request(schema::LOG_NODE_POOL_UPSERT, command));
+  co_return Outcome<>();
+}
+
 bool is_pool_name(std::string_view name) {
   return !name.empty() && name.size() <= 128 && std::ranges::all_of(name, [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '_';

@@ -6,6 +6,8 @@
 namespace steppe::server {
 
 bool is_pool_name(std::string_view name);
+// A pool comes into being with the first node that names it, or that is told to: this region is its own authority.
+io::Task<endpoint::Outcome<>> make_pool(Core& core, std::string name);
 
 // The NodePool.* methods: the places that a job may name.
 class NodePoolEndpoint {

@@ -9,7 +9,9 @@ server_settings=$short_heartbeats
 client_settings='edge_ping_interval = "2s"'
 form_cluster s1
 add_host c1
-enroll c1 join "$(steppe cluster token create -edge -node-pool field)"
+field_token=$(steppe cluster token create -edge -node-pool field)
+expect "a token's pool exists before its first device" steppe node pool info field
+enroll c1 join "$field_token"
 await node_is c1 ready
 device=$(node_id c1)
 expect_text "the token makes an edge node" 'c1 .* online +agent [0-9]' steppe node status
