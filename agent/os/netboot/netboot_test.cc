@@ -401,7 +401,7 @@ TEST_F(Netboot, AMachineThatFindsNoDiskToInstallOnIsListed) {
   store_profile(installing);
   enable();
 
-  const std::string own = cluster.add_node([](schema::Node& node) { node.set_name("steppe-02005e100001"); });
+  const std::string own = cluster.add_node("steppe-02005e100001");
   const auto approve = [&](bool once) {
     auto approval = naming(start().code());
     approval.set_once(once);
