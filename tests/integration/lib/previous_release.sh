@@ -35,6 +35,6 @@ previous_site_image() {
   local specs=/tmp/image-$previous_commit
   mkdir -p "$specs"
   git -c safe.directory=/src -C /src archive "$previous_commit:image" | tar -x -C "$specs" ||
-    { echo "FAILED  this checkout lacks commit $previous_commit: run git fetch --unshallow"; exit 1; }
+    { echo "FAILED  this checkout lacks commit $previous_commit: run git fetch --unshallow, and use no linked work tree"; exit 1; }
   programs=$previous_programs builder=$previous_programs/steppe-image site_image "$@"
 }

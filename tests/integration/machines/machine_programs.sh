@@ -7,14 +7,14 @@ here=$(dirname "$0")
 . "$here/../lib/host.sh"
 manual=/src/docs/reference/tasks-on-machines.md
 variables=()
-for variable in $(grep -oE '[a-z]+=true' $manual | sort -u) guest_agent=true; do variables+=(-var "$variable"); done
+for variable in $(grep -oE '[a-z_]+=true' $manual | sort -u) guest_agent=true; do variables+=(-var "$variable"); done
 product programs /src/image/steppe.hcl "${variables[@]}" -disk 2GiB
 default=$images/programs/steppe-0.1.0-amd64
 
 rows=0
 while IFS='|' read -r _ use modules place _; do
   file=$default.efi
-  [[ $place =~ ([a-z]+)=true ]] && file=$default.extensions/${BASH_REMATCH[1]}.ext
+  [[ $place =~ ([a-z_]+)=true ]] && file=$default.extensions/${BASH_REMATCH[1]}.ext
   "$bin/steppe-image" inspect "$file" | tr - _ >"$work/files"
   lacking=
   for module in $(grep -o '`[^`]*`' <<<"$modules" | tr -d '`'); do grep -q "/$module\.ko" "$work/files" || lacking+=" $module"; done
