@@ -14,13 +14,13 @@ default=$images/programs/steppe-0.1.0-amd64
 rows=0
 while IFS='|' read -r _ use modules place _; do
   file=$default.efi
-  [[ $place =~ ([a-z_]+)=true ]] && file=$default.extensions/${BASH_REMATCH[1]}.ext
+  [[ $place =~ ([a-z_]+)=true ]] && file=$default.extensions/${BASH_REMATCH[1]//_/-}.ext
   "$bin/steppe-image" inspect "$file" | tr - _ >"$work/files"
   lacking=
   for module in $(grep -o '`[^`]*`' <<<"$modules" | tr -d '`'); do grep -q "/$module\.ko" "$work/files" || lacking+=" $module"; done
   [ -z "$lacking" ] && ok "the manual's modules for${use% }" || bad "${file##*/} lacks$lacking"
   rows=$((rows + 1))
-done < <(sed -n '/^## Kernel modules/,/^## /p' $manual | grep '^|.*`')
+done < <(sed -n '/^## Kernel modules/,/^## /p' $manual | grep '^|.*`' | grep -v 'only on arm64')
 [ $rows -gt 10 ] || bad "the manual has its table of modules"
 
 cat >"$work/machine.hcl" <<'HCL'
