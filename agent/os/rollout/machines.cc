@@ -85,7 +85,9 @@ std::string boot_id_of(std::string_view mac) {
 
 std::vector<std::string> boot_ids_of(const schema::MachineReport& report) {
   std::vector<std::string> ids;
-  for (const std::string& mac : report.boot_macs()) ids.push_back(boot_id_of(mac));
+  for (const std::string& mac : report.boot_macs()) {
+    if (mac.size() == kMacTextSize && ids.size() < kMostBootCards) ids.push_back(boot_id_of(mac));
+  }
   return ids;
 }
 
